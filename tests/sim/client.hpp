@@ -91,12 +91,14 @@ class SimClient final {
     [[nodiscard]] bool is_crashed() const noexcept { return is_crashed_; }
     [[nodiscard]] bool has_progressed() const noexcept { return has_progressed_; }
 
-    /// Whether a key with this token may be left behind.
-    [[nodiscard]] bool has_excuse_for(const std::string& token) const {
-        const auto has = [&](const std::vector<std::string>& list) {
-            return std::find(list.begin(), list.end(), token) != list.end();
-        };
-        return has(abandoned_) || (is_crashed_ && has(transport().tokens()));
+    [[nodiscard]] bool holds(const std::string& token) const {
+        return kept_ && kept_->token.str() == token && kept_->state() == detail::LeaseState::held;
+    }
+    /// Returns why a key with this token may be left behind.
+    [[nodiscard]] std::optional<Excuse> excuse_for(const std::string& token) const {
+        if (std::ranges::count(abandoned_, token) > 0) return Excuse::abandoned;
+        return given(is_crashed_ && std::ranges::count(transport().tokens(), token) > 0,
+                     Excuse::client_crashed);
     }
 
     // ---- driving -----------------------------------------------------------------------------------
@@ -314,7 +316,6 @@ class SimClient final {
         co_await engine_.sleep_until(start, nullptr);
         const LockOptions how{.ttl = plan_.ttl};
         kept_ = co_await acquire(claims_.for_race(), how, {});
-        if (kept_) abandoned_.push_back(kept_->token.str());
         co_return true;
     }
 

@@ -4,7 +4,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <map>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -12,26 +15,43 @@
 
 namespace redlock::sim {
 
+/// What has become of a counter on one node.
+struct CounterRecord {
+    struct Fall {
+        std::int64_t from;
+        std::int64_t to;
+    };
+    std::int64_t last = 0;    ///< after the last request
+    std::vector<Fall> falls;  ///< between two requests, because the node lost the counter or let it expire
+};
+using CounterRecords = std::map<std::string, CounterRecord, std::less<>>;
+
 class CounterWatch {
    public:
     /// Construct it before the request runs.
-    CounterWatch(ModelStore& store, ModelRedis::Words words) : store_{store} {
+    CounterWatch(ModelStore& store, ModelRedis::Words words, CounterRecords& records) : store_{store} {
         if (!words[0].starts_with("EVAL") || words.size() < 3) return;
         const auto keys = words.subspan(3, static_cast<std::size_t>(ModelStore::number(words[2])));
         for (const std::string_view key : keys) {
             if (!key.ends_with("fence")) continue;
             const std::string_view resource = keys[counters_.size()];
-            counters_.push_back({key, resource, end_of(key), end_of(resource), store.counter_at(key)});
+            auto at = records.find(key);
+            if (at == records.end()) at = records.emplace(key, CounterRecord{}).first;
+            CounterRecord& record = at->second;
+            const std::optional<std::int64_t> value = store.counter_at(key);
+            if (value.value_or(0) < record.last) record.falls.push_back({record.last, value.value_or(0)});
+            counters_.push_back({key, resource, end_of(key), end_of(resource), value, &record});
         }
     }
 
-    /// Returns what the request did wrong, or nothing.
-    [[nodiscard]] std::string_view fault() const {
+    /// Call it after the request. Returns what that did wrong, or nothing.
+    [[nodiscard]] std::string_view finish() const {
         for (const Counter& counter : counters_) {
+            const std::optional<std::int64_t> value = store_.counter_at(counter.key);
+            counter.record->last = value.value_or(0);
             if (!store_.exists(counter.key)) continue;
             if (end_of(counter.key) < counter.end) return "a request has lowered the expiry of a counter";
-            const bool is_used = end_of(counter.resource) > counter.lease_end ||
-                                 store_.counter_at(counter.key) != counter.value;
+            const bool is_used = end_of(counter.resource) > counter.lease_end || value != counter.value;
             if (is_used && end_of(counter.key) <= end_of(counter.resource))
                 return "a counter ends before the lease that uses it";
         }
@@ -45,6 +65,7 @@ class CounterWatch {
         std::int64_t end;
         std::int64_t lease_end;
         std::optional<std::int64_t> value;
+        CounterRecord* record;
     };
 
     [[nodiscard]] std::int64_t end_of(std::string_view key) const {

@@ -74,13 +74,15 @@ class Grants {
         return {outage.start, outage.end + repeat + plan_.options.retry.cap + trips(4)};
     }
 
-    [[nodiscard]] bool meets_outage(const Record& record) const {
-        return record.began <= outage().end && record.ended >= outage().start;
+    [[nodiscard]] std::optional<Excuse> outage_during(const Record& record) const {
+        return given(record.began <= outage().end && record.ended >= outage().start, Excuse::outage);
     }
 
-    void report(Property property, const Record& record, const std::string& what) const {
-        history_.report(property, "the call of client " + std::to_string(record.call.client) + " from " +
-                                      in_ms(record.began) + " to " + in_ms(record.ended) + " " + what);
+    void report(Property property, const Record& record, const std::string& what,
+                std::optional<Excuse> excuse = {}) const {
+        history_.report_unless(excuse, property,
+                               "the call of client " + std::to_string(record.call.client) + " from " +
+                                   in_ms(record.began) + " to " + in_ms(record.ended) + " " + what);
     }
 
     [[nodiscard]] static std::string in_ms(Instant time) {
@@ -88,8 +90,9 @@ class Grants {
     }
 
     void check_reason(const Record& record) const {
-        if (record.failure != errc::contended && !meets_outage(record))
-            report(Property::true_reason, record, "says " + std::string{to_string(*record.failure)});
+        if (record.failure != errc::contended)
+            report(Property::true_reason, record, "says " + std::string{to_string(*record.failure)},
+                   outage_during(record));
     }
 
     /// A call must succeed if there is enough for it and all others of its time. Processes do not know which
@@ -102,8 +105,9 @@ class Grants {
         const auto rivals =
             static_cast<std::size_t>(std::count_if(records_.begin(), records_.end(), is_rival));
         const std::size_t supply = std::max<std::size_t>(record.call.permits, 1);
-        if (rivals * (plan_.client_count > 1 ? 2 : 1) >= supply || meets_outage(record)) return;
-        report(record.waits() ? Property::never_worse : Property::granted, record, "failed without need");
+        if (rivals * (plan_.client_count > 1 ? 2 : 1) >= supply) return;
+        report(record.waits() ? Property::never_worse : Property::granted, record, "failed without need",
+               outage_during(record));
     }
 
     /// A call gives up once the time for two attempts is left. With an arbiter and a commit, an attempt
@@ -114,10 +118,22 @@ class Grants {
         const bool is_overloaded = std::any_of(records_.begin(), records_.end(), [&](const Record& other) {
             return other.failure && &other != &record && other.ended <= record.ended;
         });
-        if (plan_.has(Fault::Kind::hang) && !plan_.outages.empty() && record.ended >= outage().start) return;
         const Instant early = record.began + record.call.wait - record.ended;
-        if (early > (is_overloaded ? trips(18) + milliseconds{2} : trips(6) + milliseconds{1}))
-            report(Property::whole_wait, record, "gave up " + in_ms(early) + " early");
+        if (early <= (is_overloaded ? trips(18) + milliseconds{2} : trips(6) + milliseconds{1})) return;
+        report(Property::whole_wait, record, "gave up " + in_ms(early) + " early",
+               given(follows_stall(record), Excuse::slow_attempt));
+    }
+
+    /// Returns true if the call has met a stall, or shares a local queue that has not been empty since.
+    [[nodiscard]] bool follows_stall(const Record& record) const {
+        if (!plan_.has(Fault::Kind::hang) || plan_.outages.empty() || record.ended < outage().start)
+            return false;
+        Instant until = outage().end;
+        for (const Record& other : records_) {
+            if (other.call.client == record.call.client && other.began <= until)
+                until = std::max(until, other.released + trips(2));
+        }
+        return record.began <= until;
     }
 
     /// Between processes, a grant may need a subscription, a split vote and a first retry.
@@ -155,17 +171,22 @@ class Grants {
     /// Within a process, only one phase of the other kind may overtake a reader or a writer. But if a reader
     /// of another process finds the resource free, the nodes call the writer, and that keeps all readers out.
     void check_order(const Record& record) const {
-        if (!plan_.outages.empty() || (record.call.reads && plan_.client_count > 1)) return;
+        const auto reads_elsewhere = [&](const Record& other) {
+            return record.call.reads && other.call.reads && other.call.client != record.call.client &&
+                   other.began <= record.ended && other.released + trips(2) >= record.began;
+        };
+        const auto excuse =
+            std::ranges::any_of(records_, reads_elsewhere) ? Excuse::reader_elsewhere : outage_during(record);
         const Instant end = std::min(record.ended, has_time_until(record));
         Instant first_grant = never;
         for (const Record& later : records_) {
             if (later.number <= record.number || !later.queues_with(record)) continue;
             if (later.call.reads == record.call.reads || later.failure || later.ended >= end) continue;
             if (!may_be_in_phase(later))
-                report(Property::order, later, "overtook the one from " + in_ms(record.began));
+                report(Property::order, later, "overtook the one from " + in_ms(record.began), excuse);
             if (later.began > first_grant)
                 report(Property::order, later,
-                       "overtook the one from " + in_ms(record.began) + " in a second phase");
+                       "overtook the one from " + in_ms(record.began) + " in a second phase", excuse);
             first_grant = std::min(first_grant, later.ended);
         }
     }

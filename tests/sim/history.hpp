@@ -6,12 +6,14 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "redlock/detail/lock/lease.hpp"
 #include "sim/clock.hpp"
+#include "sim/node.hpp"
 #include "sim/outcome.hpp"
 #include "sim/plan.hpp"
 #include "sim/timeline.hpp"
@@ -23,14 +25,13 @@ using SimLeasePtr = detail::Ref<SimLease>;
 
 class History {
    public:
-    History(const Plan& plan, const Instant& now, Timeline& timeline)
-        : plan_{plan}, now_{now}, timeline_{timeline} {}
+    History(const Plan& plan, const Instant& now, Timeline& timeline, const std::vector<SimNode>& nodes)
+        : plan_{plan}, now_{now}, timeline_{timeline}, nodes_{nodes} {}
 
     // ---- recording ---------------------------------------------------------------------------------
 
     void acquired(std::uint32_t client, const SimLeasePtr& lease, const ClientTime& time) {
-        Tenure tenure{client, lease, &time, lease->valid_until(),
-                      plan_.forgets_right_after(time.when(lease->granted_at))};
+        Tenure tenure{client, lease, &time, lease->valid_until()};
         check_exclusion(tenure);
         tenures_.push_back(std::move(tenure));
         ++acquired_count_;
@@ -52,7 +53,7 @@ class History {
     /// extension.
     void adopted(std::uint32_t client, const SimLeasePtr& lease, const ClientTime& time, Instant began,
                  bool is_same_fence) {
-        adopted_.push_back(lease->token.str());
+        adopted_.push_back({client, lease->token.str()});
         Tenure tenure{client, lease, &time, lease->valid_until()};
         check_exclusion(tenure);
         tenures_.push_back(std::move(tenure));
@@ -86,12 +87,12 @@ class History {
             violation_ = Violation{property, now_, std::move(what)};
     }
 
-    /// A request may end a lease early if it is delivered twice, or late on a connection that cannot be
-    /// killed.
-    void set_shortened_late() noexcept { is_shortened_late_ = true; }
-
-    /// Once a fencing counter is lost, the order of fencing tokens depends on the wall clocks.
-    void set_counters_lost() noexcept { are_counters_lost_ = true; }
+    /// Reports a violation, unless it has an excuse.
+    void report_unless(std::optional<Excuse> excuse, Property property, std::string what) {
+        if (!excuse) return report(property, std::move(what));
+        timeline_.note(now_, "    excuse ", to_string(*excuse), " for ", to_string(property), ": ", what);
+        excuses_.insert(*excuse);
+    }
 
     // ---- results -----------------------------------------------------------------------------------
 
@@ -99,7 +100,17 @@ class History {
     [[nodiscard]] std::size_t acquired_count() const noexcept { return acquired_count_; }
     [[nodiscard]] const ReaderCounts& readers() const noexcept { return readers_; }
     [[nodiscard]] std::size_t overlap_count() const noexcept { return overlap_count_; }
-    [[nodiscard]] std::size_t fence_failure_count() const noexcept { return fence_failure_count_; }
+    [[nodiscard]] const std::set<Excuse>& excuses() const noexcept { return excuses_; }
+
+    /// Returns true if the client has adopted a token that some node keeps for too long.
+    [[nodiscard]] bool has_adopted_lasting_key(std::uint32_t client) const {
+        const auto lasts = [](const Mishap& mishap) {
+            return mishap.excuse == Excuse::clock_set_back || mishap.excuse == Excuse::old_data;
+        };
+        return std::ranges::any_of(adopted_, [&](const Adoption& adoption) {
+            return adoption.client == client && excuse_on_any_node(adoption.token, lasts);
+        });
+    }
 
    private:
     struct Tenure {
@@ -107,7 +118,6 @@ class History {
         SimLeasePtr lease;
         const ClientTime* time;  ///< the holder's clocks
         SimTime known_until;
-        bool is_exempt = false;  ///< see Plan::forgets_right_after()
 
         [[nodiscard]] bool is_valid() const {
             return lease->state() == detail::LeaseState::held &&
@@ -128,6 +138,10 @@ class History {
             std::find(claim.resources.begin(), claim.resources.end(), resource) - claim.resources.begin();
         return claim.has_readers() && claim.modes[static_cast<std::size_t>(at)] == '1';
     }
+    struct Adoption {
+        std::uint32_t client;
+        std::string token;
+    };
     struct Completion {
         Instant at;
         std::string resource;
@@ -144,24 +158,29 @@ class History {
                 if (other.is_read && reads(claim, other.resource)) continue;
                 // If clients share a lock's token, only the fencing counter prevents this.
                 const bool rests_on_counter = is_adopted_twice(lease);
-                fencing_violated("an extension of token " + std::to_string(fences[i]) +
-                                     " was confirmed after token " + std::to_string(other.fence) +
-                                     " was issued",
-                                 rests_on_counter);
+                report_unless(excuse_for(other, rests_on_counter), Property::fencing,
+                              "an extension of token " + std::to_string(fences[i]) +
+                                  " was confirmed after token " + std::to_string(other.fence) +
+                                  " was issued");
             }
         }
     }
 
     void check_permits(const detail::Claim& pool) {
         ++readers_.permits;
-        const auto held = std::count_if(tenures_.begin(), tenures_.end(), [](const Tenure& tenure) {
-            return tenure.lease->claim->pool && tenure.is_valid() && !tenure.is_exempt;
-        });
+        std::size_t held = 0;
+        std::vector<Excuse> excuses;
+        for (const Tenure& tenure : tenures_) {
+            if (!tenure.lease->claim->pool || !tenure.is_valid()) continue;
+            ++held;
+            if (const auto excuse = excuse_for(tenure)) excuses.push_back(*excuse);
+        }
         std::size_t most = pool.permits;  // while clients disagree, the largest number is the limit
         for (const Plan::Call& call : plan_.calls) most = std::max<std::size_t>(most, call.permits);
-        if (static_cast<std::size_t>(held) <= most || !plan_.is_sound() || is_shortened_late_) return;
-        report(Property::few_permits,
-               std::to_string(held) + " of " + std::to_string(most) + " permits are held");
+        if (held <= most) return;
+        report_unless(held - excuses.size() <= most ? std::optional{excuses.front()} : std::nullopt,
+                      Property::few_permits,
+                      std::to_string(held) + " of " + std::to_string(most) + " permits are held");
     }
 
     void check_exclusion(const Tenure& tenure) {
@@ -173,7 +192,6 @@ class History {
         }
         for (const Tenure& other : tenures_) {
             if (other.lease == tenure.lease || !(other.is_valid() || other.is_kept())) continue;
-            if (is_adopted_twice(*tenure.lease) || is_adopted_twice(*other.lease)) continue;
             for (const std::string& resource : tenure.lease->claim->resources) {
                 const auto& theirs = other.lease->claim->resources;
                 if (std::find(theirs.begin(), theirs.end(), resource) == theirs.end()) continue;
@@ -182,25 +200,50 @@ class History {
                     readers_.side_by_side += tenure.client != other.client ? 1 : 0;
                     continue;
                 }
-                overlap_count_ += 1;
+                const auto excuse = excuse_for(other) ? excuse_for(other) : excuse_for(tenure);
+                overlap_count_ += excuse == Excuse::adopted_twice ? 0 : 1;
                 std::string what = "client " + std::to_string(tenure.client) + " (token " +
                                    tenure.lease->token.str().substr(0, 6) + ") and client " +
                                    std::to_string(other.client) + " (token " +
                                    other.lease->token.str().substr(0, 6) + ") hold " + resource;
-                REDLOCK_MARK("bare_quorum_forgets_new_lock", tenure.is_exempt || other.is_exempt);
-                if (plan_.is_sound() && !is_shortened_late_ && !tenure.is_exempt && !other.is_exempt) {
-                    report(Property::exclusion, std::move(what));
-                } else {
-                    timeline_.note(now_, "    an assumption is broken: ", what);
-                }
+                report_unless(excuse, Property::exclusion, std::move(what));
             }
         }
+    }
+
+    template <class Suits>
+    [[nodiscard]] std::optional<Excuse> excuse_on_any_node(const std::string& token, Suits suits) const {
+        for (const SimNode& node : nodes_) {
+            if (const auto excuse = node.excuse_for(token, suits)) return excuse;
+        }
+        return std::nullopt;
+    }
+
+    /// Returns why others may hold beside this lease. If a node has dropped its key early, that lasts until
+    /// the key would have expired. Repairs must make up for a loss, unless the lock was new.
+    [[nodiscard]] std::optional<Excuse> excuse_for(const Tenure& tenure) const {
+        if (is_adopted_twice(*tenure.lease)) return Excuse::adopted_twice;
+        if (!plan_.is_sound()) return Excuse::broken_on_purpose;
+        const Instant spread_by = tenure.time->when(tenure.lease->granted_at) + plan_.time_to_spread();
+        return excuse_on_any_node(tenure.lease->token.str(), [=](const Mishap& mishap) {
+            return mishap.is_cut() && (mishap.excuse != Excuse::new_lock_forgotten || mishap.at < spread_by);
+        });
+    }
+
+    /// If a node has lost this fencing token from its counter, only the wall clocks keep later ones above it.
+    [[nodiscard]] std::optional<Excuse> excuse_for(const Completion& earlier,
+                                                   bool rests_on_counter = false) const {
+        const std::string counter = detail::fence_key(earlier.resource);
+        const auto has_lost = [&](const SimNode& node) { return node.has_lost(counter, earlier.fence); };
+        return given(
+            (rests_on_counter || !plan_.has_true_clocks(now_)) && std::ranges::any_of(nodes_, has_lost),
+            Excuse::counter_lost);
     }
 
     /// Two clients that adopt the same token both hold the lock until one unlocks. Only fencing separates
     /// them.
     [[nodiscard]] bool is_adopted_twice(const SimLease& lease) const {
-        return std::count(adopted_.begin(), adopted_.end(), lease.token.str()) > 1;
+        return std::ranges::count(adopted_, lease.token.str(), &Adoption::token) > 1;
     }
 
     void check_fences(const SimLease& lease, Instant began, bool is_share = false) {
@@ -213,35 +256,26 @@ class History {
                 if (other.resource != resource || (is_read && other.is_read)) continue;
                 const bool is_before = other.at < began;
                 if (other.fence != fence && (!is_before || other.fence < fence)) continue;
-                fencing_violated("token " + std::to_string(fence) + " of " + resource +
-                                 " was issued after token " + std::to_string(other.fence));
+                report_unless(excuse_for(other), Property::fencing,
+                              "token " + std::to_string(fence) + " of " + resource +
+                                  " was issued after token " + std::to_string(other.fence));
             }
             completions_.push_back({now_, resource, fence, is_read});
-        }
-    }
-
-    void fencing_violated(std::string what, bool rests_on_counter = false) {
-        ++fence_failure_count_;
-        if (are_counters_lost_ && (rests_on_counter || !plan_.has_true_clocks())) {
-            timeline_.note(now_, "    an assumption is broken: ", what);
-        } else {
-            report(Property::fencing, std::move(what));
         }
     }
 
     const Plan& plan_;
     const Instant& now_;
     Timeline& timeline_;
+    const std::vector<SimNode>& nodes_;
     std::vector<Tenure> tenures_;
     std::vector<Completion> completions_;
-    std::vector<std::string> adopted_;  ///< the token of each adoption
+    std::vector<Adoption> adopted_;
+    std::set<Excuse> excuses_;
     std::optional<Violation> violation_;
     ReaderCounts readers_;
     std::size_t acquired_count_ = 0;
     std::size_t overlap_count_ = 0;
-    std::size_t fence_failure_count_ = 0;
-    bool are_counters_lost_ = false;
-    bool is_shortened_late_ = false;
 };
 
 }  // namespace redlock::sim

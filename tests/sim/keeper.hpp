@@ -79,7 +79,7 @@ class Keeper {
         const Instant limit = how == 1 ? time_left() + plan_.ttl / 8 : std::chrono::hours{1};
         lease->renewal = {plan_.ttl, lease->acquired_at + std::max<Instant>(limit, plan_.ttl)};
         client_.keep(lease);
-        if (kept_.has_time_to_spread()) kept_.add(lease);
+        kept_.add(lease);
         if (how == 2) co_await client_.extend(lease, 4 * plan_.ttl);
     }
 
@@ -105,7 +105,8 @@ class Keeper {
             const std::uint64_t next = time_left().count() > 0 ? random.below(3) : 0;
             // A node that misses a share() leaves a bare quorum, as one that misses an acquire does.
             if (next == 1 && kept_.has_time_to_spread() && kept_.has_quorum_for_share()) {
-                co_await client_.share(lease);
+                const bool is_shared = co_await client_.share(lease);
+                if (!is_shared) kept_.on_failed_share(*lease);
                 continue;
             }
             kept_.check_kept(*lease, client_.engine_.now());

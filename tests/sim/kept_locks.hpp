@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -28,7 +30,7 @@ class KeptLocks {
         });
     }
 
-    /// A node in quarantine cannot vote on a share(). Beside the next fault, that makes more than a minority.
+    /// A node in quarantine cannot vote on a share(). So holders do not share during the next fault.
     [[nodiscard]] bool has_quorum_for_share() const {
         for (std::size_t i = 1; plan_.options.restart_quarantine && i < plan_.outages.size(); ++i) {
             const Plan::Outage& outage = plan_.outages[i];
@@ -38,27 +40,51 @@ class KeptLocks {
         return true;
     }
 
-    void add(SimLeasePtr lease) { leases_.push_back({std::move(lease), now_}); }
+    void add(SimLeasePtr lease) {
+        leases_.push_back({std::move(lease), now_, given(!has_time_to_spread(), Excuse::new_lock)});
+    }
+
+    /// A share() loses the lock if more than a minority is in quarantine, also after their faults have ended.
+    void on_failed_share(const SimLease& lease) {
+        std::set<std::uint32_t> quarantined;
+        for (const Fault& fault : plan_.faults) {
+            if (is_in_quarantine_after(fault)) quarantined.insert(fault.node);
+        }
+        if (plan_.node_count - quarantined.size() >= detail::quorum_of(plan_.node_count)) return;
+        for (Kept& kept : leases_) {
+            if (kept.lease.get() == &lease && lease.was_revoked()) kept.excuse = Excuse::share_without_quorum;
+        }
+    }
 
     void on_release(const SimLease& lease) { released_.push_back(lease.token.str()); }
 
     /// Call it before the holder gives the lease up.
     void check_kept(const SimLease& lease, SimTime now) {
-        if (std::erase_if(leases_, [&](const Kept& kept) { return kept.lease.get() == &lease; }) == 0) return;
-        ++count_;
-        if (lease.remaining(now).count() > 0) return;
-        history_.report(Property::kept, "the renewed lock " + lease.token.str().substr(0, 6) + " was lost");
+        const auto kept =
+            std::ranges::find(leases_, &lease, [](const Kept& each) { return each.lease.get(); });
+        if (kept == leases_.end()) return;
+        if (!kept->excuse) ++count_;
+        if (lease.remaining(now).count() <= 0)
+            history_.report_unless(kept->excuse, Property::kept,
+                                   "the renewed lock " + lease.token.str().substr(0, 6) + " was lost");
+        leases_.erase(kept);
     }
 
-    /// Checks the leases that were held at the end of the outage.
+    /// Checks the leases that were held at the end of the outage. A lock that every node has is no longer
+    /// new.
     void check_repaired(const Plan::Outage& outage, std::vector<SimNode>& nodes) {
-        for (const auto& [lease, since] : leases_) {
-            if (since > outage.end || lease->state() != detail::LeaseState::held) continue;
+        for (auto& [lease, since, excuse] : leases_) {
+            if (lease->state() != detail::LeaseState::held) continue;
+            const std::string& token = lease->token.str();
+            bool is_everywhere = since + plan_.time_to_spread() < now_;
             for (std::size_t n = 0; n < nodes.size(); ++n) {
-                if (!lacks(nodes[n], *lease)) continue;
-                history_.report(Property::repaired, "node " + std::to_string(n) + " still lacks the key of " +
-                                                        lease->token.str().substr(0, 6));
+                is_everywhere = is_everywhere && excuse && nodes[n].has(token);
+                if (since > outage.end || !lacks(nodes[n], *lease)) continue;
+                history_.report_unless(
+                    excuse, Property::repaired,
+                    "node " + std::to_string(n) + " still lacks the key of " + token.substr(0, 6));
             }
+            if (is_everywhere) excuse.reset();
         }
     }
 
@@ -69,7 +95,19 @@ class KeptLocks {
     struct Kept {
         SimLeasePtr lease;
         Instant since;
+        std::optional<Excuse> excuse;
     };
+
+    /// A client may learn of a promotion only from its next renewal, and counts the quarantine from then on.
+    [[nodiscard]] bool is_in_quarantine_after(const Fault& fault) const {
+        using Kind = Fault::Kind;
+        const bool may_forget = fault.is_restart() || fault.kind == Kind::crash_undo ||
+                                fault.kind == Kind::demote || fault.kind == Kind::failover ||
+                                fault.kind == Kind::resync;
+        const auto& quarantine = plan_.options.restart_quarantine;
+        return may_forget && quarantine && fault.at <= now_ &&
+               now_ <= fault.at + fault.lasts + plan_.ttl / 2 + *quarantine;
+    }
 
     /// A node does not lack the keys if a rival's attempt has one of them. The key of an earlier holder is no
     /// such excuse.

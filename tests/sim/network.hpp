@@ -19,6 +19,7 @@
 #include "sim/plan.hpp"
 #include "sim/random.hpp"
 #include "sim/timeline.hpp"
+#include "sim/traffic.hpp"
 
 namespace redlock::sim {
 
@@ -84,7 +85,11 @@ class Network {
 
     void send_to_node(ConnectionId id, Message message) {
         if (plan_.hooks != nullptr) plan_.hooks->on_sent(ends_of(id), message);
-        post(connections_[id].to_node, std::move(message), Event::Kind::to_node, id);
+        Connection& connection = connections_[id];
+        if (connection.to_node.messages.empty() && connection.to_client.messages.empty() &&
+            inboxes_[connection.client].empty())
+            connection.traffic.on_idle();
+        post(connection.to_node, std::move(message), Event::Kind::to_node, id);
     }
 
     /// Closes the client's end. Messages that it had sent still arrive.
@@ -140,18 +145,20 @@ class Network {
     /// Ends all faults.
     void calm_down() noexcept { links_.calm_down(); }
     /// Always false, because each node has only one address.
-    [[nodiscard]] static bool ran_astray(const std::string& /*token*/) noexcept { return false; }
+    [[nodiscard]] static bool went_astray(std::uint32_t /*client*/, std::size_t /*node*/) noexcept {
+        return false;
+    }
 
     /// This network checks no connection properties, so it never reports a violation.
     [[nodiscard]] static std::optional<std::pair<Property, std::string>> breach() { return std::nullopt; }
 
-    /// Returns true if a shortening extension ran twice, or late on a connection that could not be killed. It
-    /// may have undone a later, longer extension.
-    [[nodiscard]] bool has_shortened_late() const noexcept { return has_shortened_late_; }
-
-    /// Returns true if a request with this token ran after the client's end of the connection was closed.
-    [[nodiscard]] bool ran_late(const std::string& token) const {
-        return std::find(late_tokens_.begin(), late_tokens_.end(), token) != late_tokens_.end();
+    /// Asks the connection on which the waiter last wrote to this node.
+    [[nodiscard]] std::optional<Excuse> excuse_for(const std::string& waiter, std::size_t node) const {
+        for (auto at = connections_.rbegin(); at != connections_.rend(); ++at) {
+            if (at->node == node && at->traffic.has_named(waiter))
+                return at->traffic.excuse_for(waiter, at->is_client_open && at->is_at_node);
+        }
+        return std::nullopt;
     }
 
     void crash(std::uint32_t node) {
@@ -179,11 +186,13 @@ class Network {
         Instant held_until{0};
         Pipe to_node{};
         Pipe to_client{};
+        Traffic traffic{};
     };
     /// A client's most recent connections to a node.
     struct Latest {
         ConnectionId for_requests = no_connection;
         ConnectionId subscribed = no_connection;
+        ConnectionId served = 0;  ///< the newest on which a request has run
     };
     struct Ghost {
         std::uint32_t node;
@@ -352,9 +361,8 @@ class Network {
 
     void execute_all(std::uint32_t node, std::string_view stream, std::string_view how, ConnectionId id) {
         while (take_request(stream, words_)) {
-            const bool is_stray = id == no_connection || (how == "late: " && plan_.hides_run_ids);
-            has_shortened_late_ |= is_stray && words_.back() == "exactly";
-            ModelReply reply = nodes_[node].execute(words_);
+            ModelReply reply;
+            nodes_[node].record(blame_for(id), words_, [&] { reply = nodes_[node].execute(words_); });
             if (timeline_.is_on()) {
                 timeline_.note(now_, "    node ", node, ": ", how, name_of(words_), " ",
                                token_of(words_).substr(0, 6), " -> ", text_of(reply));
@@ -363,12 +371,22 @@ class Network {
                 call(notice);
             if (id == no_connection) continue;
             if (plan_.hooks != nullptr) plan_.hooks->on_executed(ends_of(id), nodes_[node], words_, reply);
-            if (!connections_[id].is_client_open) late_tokens_.emplace_back(token_of(words_));
+            connections_[id].traffic.on_served(nodes_[node], words_, reply.kind == ModelReply::Kind::error,
+                                               plan_.options.backlog);
             Message message{Message::Kind::reply};
             message.reply = std::move(reply);
             if (plan_.service_time.count() > 0) queue_behind_work(connections_[id]);
             post_to_client(id, std::move(message));
         }
+    }
+
+    [[nodiscard]] Blame blame_for(ConnectionId id) {
+        if (id == no_connection)
+            return {Excuse::repeated_request, given(words_.back() == "exactly", Excuse::late_shortening)};
+        const Connection& connection = connections_[id];
+        ConnectionId& served = latest(connection.client, connection.node).served;
+        served = std::max(served, id);
+        return connection.is_client_open ? Blame{} : blame_for_late(words_, plan_, id < served);
     }
 
     /// A node serves one request at a time, so the next reply waits until this request is done.
@@ -405,7 +423,6 @@ class Network {
     const Instant& now_;
     EventQueue& queue_;
     Timeline& timeline_;
-    bool has_shortened_late_ = false;
     std::vector<SimNode> nodes_;
     std::array<Instant, Plan::nodes_max> busy_until_{};
     Links links_;
@@ -414,7 +431,6 @@ class Network {
     std::vector<std::vector<Arrival>> inboxes_;
     std::vector<Ghost> ghosts_;
     std::vector<Echo> echoes_;
-    std::vector<std::string> late_tokens_;
     std::vector<std::string_view> words_;
 };
 

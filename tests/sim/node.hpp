@@ -6,6 +6,9 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -14,6 +17,7 @@
 #include "redlock/detail/nodes/transport.hpp"
 #include "sim/clock.hpp"
 #include "sim/counter_watch.hpp"
+#include "sim/mishaps.hpp"
 #include "sim/model.hpp"
 #include "sim/plan.hpp"
 #include "sim/timeline.hpp"
@@ -89,10 +93,11 @@ class SimNode {
             if (!refusal.is_of_writes) return ModelReply::error(std::string{refusal.text});
             write_refusal = refusal.text;
         }
-        const CounterWatch counters{redis_.store(), words};
+        redis_.store().set_time(wall_us());
+        const CounterWatch counters{redis_.store(), words, counters_};
         ModelReply reply = redis_.execute(words, wall_us(), is_replica() ? read_only : write_refusal);
         if (is_native_delete(words[0]) && reply.integer == 1) ++native_deletes_;
-        if (counter_fault_.empty()) counter_fault_ = counters.fault();
+        if (const std::string_view fault = counters.finish(); counter_fault_.empty()) counter_fault_ = fault;
         return reply;
     }
     /// Returns the first thing that a request did wrong to a counter, or nothing.
@@ -102,6 +107,54 @@ class SimNode {
         redis_.permit({*now_ >= no_channels_until_, *now_ >= no_queues_until_});
         return redis_.channels().subscribe(subscriber, channel);
     }
+
+    // ---- what has happened to its data -------------------------------------------------------------
+
+    /// Runs `event`, and records how it changes the keys among `words`, or all keys if there are no words.
+    template <class Event>
+    void record(Blame blame, ModelRedis::Words words, Event event) {
+        if (!blame.longer && !blame.shorter) return event();
+        Lifetimes before = lifetimes_in(redis_.store(), words, time_.set_by.count());
+        event();
+        Lifetimes after = lifetimes_in(redis_.store(), words, time_.set_by.count());
+        for (const auto& [name, end] : after) before.try_emplace(name, 0);
+        for (const auto& [name, should_end] : before) {
+            const std::int64_t ends = after[name];
+            const auto excuse = ends > should_end   ? blame.longer
+                                : ends < should_end ? blame.shorter
+                                                    : std::nullopt;
+            if (excuse) mishaps_.emplace(name, Mishap{*excuse, *now_, should_end, ends});
+        }
+    }
+    [[nodiscard]] bool has(const std::string& token) {
+        return lifetimes_in(redis_.store(), {}, 0)[token] > wall_us();
+    }
+    /// Records that the request to remove a token or a waiter did not run here, and will not be repeated.
+    void miss_removal(std::string_view name, Excuse excuse) {
+        if (!name.empty()) mishaps_.emplace(name, Mishap{excuse, *now_, 0, Mishap::endless});
+    }
+    /// Returns the excuse of a suitable mishap that is in effect for `name` now, or so much later.
+    template <class Suits>
+    [[nodiscard]] std::optional<Excuse> excuse_for(std::string_view name, Suits suits,
+                                                   milliseconds later = {}) const {
+        const std::int64_t time = wall_us() - (time_.set_by - later).count();
+        for (auto [at, end] = mishaps_.equal_range(name); at != end; ++at) {
+            if (at->second.covers(time) && suits(at->second)) return at->second.excuse;
+        }
+        return std::nullopt;
+    }
+
+    void lose_counter(std::string_view key, CounterRecord::Fall fall) {
+        counters_[std::string{key}].falls.push_back(fall);
+    }
+    /// Returns true if the counter had reached this value, and then fell below it.
+    [[nodiscard]] bool has_lost(std::string_view counter, std::int64_t value) const {
+        const auto found = counters_.find(counter);
+        return found != counters_.end() && std::ranges::any_of(found->second.falls, [=](const auto& fall) {
+                   return fall.to < value && value <= fall.from;
+               });
+    }
+
     // ---- faults ------------------------------------------------------------------------------------
 
     void hang(Instant until) noexcept { hung_until_ = std::max(hung_until_, until); }
@@ -163,6 +216,8 @@ class SimNode {
     }
 
     ModelRedis redis_;
+    std::multimap<std::string, Mishap, std::less<>> mishaps_;
+    CounterRecords counters_;
     NodeTime time_;
     NativeDelete native_;
     const Instant* now_;
@@ -238,6 +293,26 @@ class SimNode {
         if (word.size() == 40) return word;
     }
     return "";
+}
+
+[[nodiscard]] inline std::string_view waiter_of(ModelRedis::Words words) noexcept {
+    const auto found = std::find_if(words.begin(), words.end(), ModelStore::is_waiter);
+    return found == words.end() ? "" : *found;
+}
+
+/// Returns the token or the waiter that a request removes, if it does.
+[[nodiscard]] inline std::string_view removed_by(ModelRedis::Words words) noexcept {
+    const std::string_view what = name_of(words);
+    if (what == "delist") return waiter_of(words);
+    return what == "release" || what == "leave" || is_native_delete(what) ? token_of(words) : "";
+}
+
+/// Returns the excuses for a request that runs after the client has closed its connection. If it
+/// `is_overtaken` by a request on a newer one, it may undo a longer extension.
+[[nodiscard]] inline Blame blame_for_late(ModelRedis::Words words, const Plan& plan, bool is_overtaken) {
+    if (!plan.hides_run_ids) return {Excuse::late_request};
+    return {Excuse::unkillable_request,
+            given(is_overtaken && words.back() == "exactly", Excuse::late_shortening)};
 }
 
 [[nodiscard]] inline std::string text_of(const ModelReply& reply) {

@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "sim/clock.hpp"
+#include "sim/excuse.hpp"
 #include "sim/plan.hpp"
 #include "sim/property.hpp"
 
@@ -61,8 +62,7 @@ struct Outcome {
     std::size_t acquired = 0;
     std::size_t kept = 0;            ///< renewed locks that had to be kept
     std::size_t overlaps = 0;        ///< overlapping leases, if an assumption is broken
-    std::size_t fence_failures = 0;  ///< fencing violations, if an assumption is broken
-    bool is_undecided = false;       ///< its race had too few winners, but an assumption is broken
+    std::set<Excuse> excuses;        ///< those that have suppressed a violation
     std::size_t native_deletes = 0;  ///< keys that DELEX or DELIFEQ removed
     std::size_t native_refusals = 0;
     ReaderCounts readers;

@@ -313,19 +313,6 @@ struct Plan {
         const Instant for_requests = longest_round_trip() * (8 + 2 * lock_count / (options.backlog / 8));
         return for_requests + 4 * lock_count * lock_width * service_time;
     }
-    /// Keeping schedules break the assumptions of exclusion, and rely on repairs. Returns true if a node
-    /// forgets and votes again so soon after this request that its lock may still be on a bare quorum.
-    [[nodiscard]] bool forgets_right_after(Instant asked) const {
-        using Kind = Fault::Kind;
-        return family == Family::keeping &&
-               std::any_of(faults.begin(), faults.end(), [&](const Fault& fault) {
-                   const bool loses_data = fault.kind == Kind::crash_lose || fault.kind == Kind::crash_undo ||
-                                           fault.kind == Kind::failover || fault.kind == Kind::resync;
-                   const bool votes_again = fault.kind == Kind::clock_forward || fault.is_flush() ||
-                                            (loses_data && !options.restart_quarantine);
-                   return votes_again && fault.at >= asked && fault.at < asked + time_to_spread();
-               });
-    }
     [[nodiscard]] bool has_only_restarts() const {
         return std::all_of(faults.begin(), faults.end(),
                            [](const Fault& fault) { return fault.is_restart(); });
@@ -356,14 +343,10 @@ struct Plan {
         return has(Fault::Kind::crash_lose) || has(Fault::Kind::crash_undo) || has(Fault::Kind::failover) ||
                has(Fault::Kind::resync) || has(Fault::Kind::migration);
     }
-    [[nodiscard]] bool has_clusters() const {
-        return std::any_of(wiring.nodes.begin(), wiring.nodes.end(),
-                           [](const Wiring::Node& node) { return node.way == Wiring::Way::cluster; });
-    }
 
-    /// Returns true if the algorithm's assumptions hold, which guarantees mutual exclusion.
+    /// Returns false if an assumption of the algorithm is broken on purpose, so that exclusion may fail.
     [[nodiscard]] bool is_sound() const {
-        if (!outages.empty()) return true;  // repairs keep a quorum, but see forgets_right_after()
+        if (broken == Broken::none) return true;
         constexpr std::int64_t bound_ppm = 5000;
         const auto is_wild = [](std::int64_t ppm) { return ppm > bound_ppm || ppm < -bound_ppm; };
         if (std::any_of(node_ppm.begin(), node_ppm.end(), is_wild)) return false;
@@ -372,12 +355,15 @@ struct Plan {
         return !may_forget() || (options.restart_quarantine >= ttl_max && !hides_run_ids);
     }
 
-    /// Returns true if the wall clocks agree well enough to stand in for a lost fencing counter.
-    [[nodiscard]] bool has_true_clocks() const {
+    /// Returns true if, up to that time, the wall clocks agree well enough to stand in for a lost counter.
+    [[nodiscard]] bool has_true_clocks(Instant until = never) const {
         const auto is_off = [](std::int64_t n) { return n != 0; };
-        return std::none_of(wall_skew_us.begin(), wall_skew_us.end(), is_off) &&
-               std::none_of(client_ppm.begin(), client_ppm.end(), is_off) &&
-               !has(Fault::Kind::client_clock) && !has(Fault::Kind::clock_back);
+        const auto sets_clock = [=](const Fault& fault) {
+            return fault.at <= until &&
+                   (fault.kind == Fault::Kind::client_clock || fault.kind == Fault::Kind::clock_back);
+        };
+        return std::ranges::none_of(wall_skew_us, is_off) && std::ranges::none_of(client_ppm, is_off) &&
+               std::ranges::none_of(faults, sets_clock);
     }
 
     [[nodiscard]] Instant faults_end() const {

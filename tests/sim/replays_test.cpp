@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Replays schedules that get into a rare situation. A change to the library changes the schedules, so each
-// test asserts that its REDLOCK_MARK is still reached.
+// test asserts that its REDLOCK_MARK is still reached, or its excuse still used.
 #include <gtest/gtest.h>
 
 #include <string_view>
@@ -20,6 +20,15 @@ void replay(const Schedule& schedule, std::string_view mark) {
     EXPECT_TRUE(outcome.marks.contains(mark))
         << "this seed does not get into its situation any more. To find one that does, run\n"
         << "redlock_simulator " << schedule.arguments() << " --mark " << mark;
+}
+
+void replay(const Schedule& schedule, Excuse excuse) {
+    const Totals totals = run_many(schedule, 1);
+    ASSERT_FALSE(totals.failure) << story_of(totals);
+    EXPECT_EQ(totals.uses_of(excuse), 1U)
+        << "this seed does not get into its situation any more. A long run of "
+           "redlock_simulator with its family prints the first that uses "
+        << to_string(excuse);
 }
 
 TEST(Replay, R44_a_node_that_flaps_does_not_fill_the_backlog_of_one_that_hangs) {
@@ -69,7 +78,12 @@ TEST(Replay, R53_repairs_go_at_the_pace_of_the_node_that_gets_the_keys) {
 
 // A node's clock jumps by a ttl, 5 ms after a bare quorum has granted a lock. No repair is that quick.
 TEST(Replay, only_fencing_protects_a_new_lock_that_a_bare_quorum_forgets) {
-    replay({Family::keeping, 3'551'097'918'775}, "bare_quorum_forgets_new_lock");
+    replay({Family::keeping, 3'551'097'918'775}, Excuse::new_lock_forgotten);
+}
+
+// Of four nodes, one restarts empty and another is briefly a replica. Both quarantines outlast their faults.
+TEST(Replay, R46_a_share_loses_the_lock_while_half_of_the_nodes_are_in_quarantine) {
+    replay({Family::keeping, 3'434'956'529'369, Depth::streams}, Excuse::share_without_quorum);
 }
 
 // Such a lock is lost, but two of five nodes still have its key. Its successor needs them for the next fault.
@@ -123,10 +137,7 @@ TEST(Replay, R55_far_nodes_do_not_seem_silent_to_an_early_waiter) {
 
 // One client is ten times as far from a node as the others, and there is no node to spare.
 TEST(Replay, a_race_may_stay_undecided_if_the_patience_is_too_short_for_the_farthest_contender) {
-    const Outcome outcome = run(Schedule{Family::granting, 13'689'860});
-    EXPECT_FALSE(outcome.violation);
-    EXPECT_TRUE(outcome.is_undecided) << "this seed does not get into its situation any more. "
-                                         "redlock_simulator --family granting lists those that do";
+    replay({Family::granting, 13'689'860}, Excuse::far_contender);
 }
 
 }  // namespace

@@ -68,7 +68,9 @@ Outcome run(const Plan& plan, bool with_timeline) {
     if (!outcome.violation && plan.ends_with_race) {
         Outcome race = run_world(race_after(plan), with_timeline);
         outcome.lasted += race.lasted;
-        if (race.violation || race.is_undecided) outcome = std::move(race);
+        const bool tells_more = race.violation || race.excuses.contains(Excuse::far_contender);
+        if (tells_more) std::swap(outcome, race);
+        outcome.excuses.merge(race.excuses);
     }
     outcome.marks = marks;
     return outcome;
@@ -100,8 +102,7 @@ void Totals::add(const Schedule& schedule, const Outcome& outcome) {
     for (std::size_t i = 0; i < Fault::kind_count; ++i) faults[i] += outcome.faults[i];
     digest = Random{digest + outcome.events, static_cast<std::uint64_t>(outcome.lasted.count())}.next();
     if (outcome.overlaps > 0) overlapping.push_back(schedule.seed);
-    if (outcome.fence_failures > 0) tokens_disordered.push_back(schedule.seed);
-    if (outcome.is_undecided) undecided.push_back(schedule.seed);
+    for (const Excuse excuse : outcome.excuses) excused[excuse].push_back(schedule.seed);
     if (!outcome.violation) return;
     const Property property = outcome.violation->property;
     const auto is_alike = [&](const Culprit& miss) { return miss.violation.property == property; };

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -52,17 +53,22 @@ struct Totals {
     std::array<std::size_t, Fault::kind_count> faults{};
     std::uint64_t digest = 0;                ///< differs if any schedule has run differently
     std::vector<std::uint64_t> overlapping;  ///< seeds that violated exclusion under a broken assumption
-    /// Seeds that violated fencing with lost counters and wrong clocks.
-    std::vector<std::uint64_t> tokens_disordered;
-    std::vector<std::uint64_t> undecided;  ///< seeds with Outcome::is_undecided
-    std::vector<Culprit> misses;           ///< of the properties that depend on chance
+    std::map<Excuse, std::vector<std::uint64_t>> excused;  ///< the seeds that have used each excuse
+    std::vector<Culprit> misses;                           ///< of the properties that depend on chance
     /// The violation of any other property, or the miss that has exceeded the stated rate.
     std::optional<Culprit> failure;
 
     void add(const Schedule& schedule, const Outcome& outcome);
 
+    /// A schedule counts once, because one fault may hit a hundred keys.
+    [[nodiscard]] std::size_t uses_of(Excuse excuse) const {
+        return excused.contains(excuse) ? excused.at(excuse).size() : 0;
+    }
+
     /// Returns true if races are undecided no more often than a property may be missed.
-    [[nodiscard]] bool are_races_decided() const { return is_within_rate(undecided.size(), schedules); }
+    [[nodiscard]] bool are_races_decided() const {
+        return is_within_rate(uses_of(Excuse::far_contender), schedules);
+    }
 };
 
 /// Like run(), but if an assertion fails, it prints the schedule's arguments.

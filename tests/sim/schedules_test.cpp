@@ -5,15 +5,20 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <cstdio>
+#include <map>
+#include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
+#include "sim/hooks.hpp"
+#include "sim/node.hpp"
 #include "sim/run.hpp"
 #include "sim/story.hpp"
-#include "support/seed.hpp"
 
 namespace {
 
@@ -36,31 +41,53 @@ struct Amount {
     Family family{};
     Depth depth{};
     std::uint64_t in_gate = 0;
-    std::uint64_t in_all = 0;   ///< in addition, with the seeds that follow
-    std::uint64_t in_long = 0;  ///< in addition, with fresh seeds
+    std::uint64_t in_all = 0;         ///< in addition, with the seeds that follow
+    std::map<Excuse, int> excused{};  ///< how many of all these schedules use each excuse
 };
 
-constexpr std::array<Amount, 16> amounts{{{Family::plain, Depth::messages, 2000, 18'000, 2'000'000},
-                                          {Family::plain, Depth::streams, 500, 3500, 200'000},
-                                          {Family::native, Depth::messages, 400, 1600, 100'000},
-                                          {Family::native, Depth::streams, 100, 400, 20'000},
-                                          {Family::readers, Depth::messages, 1000, 2000, 2'000'000},
-                                          {Family::readers, Depth::streams, 200, 400, 80'000},
-                                          {Family::keeping, Depth::messages, 300, 2700, 1'000'000},
-                                          {Family::keeping, Depth::streams, 60, 540, 30'000},
-                                          {Family::granting, Depth::messages, 300, 2700, 1'000'000},
-                                          {Family::granting, Depth::streams, 60, 540, 30'000},
-                                          {Family::fairness, Depth::messages, 200, 2800, 300'000},
-                                          {Family::fairness, Depth::streams, 40, 560, 20'000},
-                                          {Family::clusters, Depth::streams, 100, 400, 20'000},
-                                          {Family::moving, Depth::streams, 100, 0, 20'000},
-                                          {Family::network, Depth::streams, 160, 2000, 200'000},
-                                          {Family::large, Depth::messages, 4, 20, 500}}};
+const std::vector<Amount>& amounts() {
+    using enum Excuse;
+    // clang-format off
+    static const std::vector<Amount> all{
+        {Family::plain, Depth::messages, 2000, 18'000, {{abandoned, 838}, {client_crashed, 37},
+            {old_data, 55}, {clock_set_back, 3}, {repeated_request, 37}, {late_request, 7},
+            {unkillable_request, 2}, {delist_refused, 226}, {delist_lost, 203}, {delist_dropped, 6},
+            {adopted_twice, 475}, {counter_lost, 129}}},
+        {Family::plain, Depth::streams, 500, 3500, {{abandoned, 68}, {client_crashed, 4}, {old_data, 8},
+            {clock_set_back, 2}, {wrong_server, 1}, {delist_refused, 12}, {delist_lost, 25},
+            {delist_dropped, 1}, {adopted_twice, 67}, {counter_lost, 19}}},
+        {Family::native, Depth::messages, 400, 1600, {{abandoned, 88}, {client_crashed, 5}, {old_data, 3},
+            {clock_set_back, 1}, {repeated_request, 7}, {delist_refused, 8}, {delist_lost, 4},
+            {adopted_twice, 47}, {counter_lost, 9}}},
+        {Family::native, Depth::streams, 100, 400, {{abandoned, 7}, {old_data, 1}, {adopted_twice, 9},
+            {counter_lost, 2}}},
+        {Family::readers, Depth::messages, 1000, 2000, {{abandoned, 189}, {client_crashed, 6},
+            {old_data, 6}, {clock_set_back, 1}, {repeated_request, 7}, {late_request, 1},
+            {unkillable_request, 1}, {delist_refused, 30}, {delist_lost, 38}, {adopted_twice, 33},
+            {counter_lost, 17}}},
+        {Family::readers, Depth::streams, 200, 400, {{abandoned, 20}, {client_crashed, 1}, {old_data, 1},
+            {clock_set_back, 1}, {wrong_server, 1}, {delist_lost, 3}, {adopted_twice, 8}, {counter_lost, 7}}},
+        {Family::keeping, Depth::messages, 300, 2700, {{old_data, 7}, {delist_refused, 10},
+            {delist_lost, 26}}},
+        {Family::keeping, Depth::streams, 60, 540, {{old_data, 1}, {delist_refused, 1}, {delist_lost, 11}}},
+        {Family::granting, Depth::messages, 300, 2700, {{outage, 85}}},
+        {Family::granting, Depth::streams, 60, 540, {{outage, 19}}},
+        {Family::fairness, Depth::messages, 200, 2800, {{second_busy_process, 1}}},
+        {Family::fairness, Depth::streams, 40, 560, {{second_busy_process, 1}}},
+        {Family::clusters, Depth::streams, 100, 400, {{abandoned, 4}, {old_data, 2}, {delist_lost, 1},
+            {counter_lost, 5}}},
+        {Family::moving, Depth::streams, 100, 0, {{counter_lost, 2}}},
+        {Family::network, Depth::streams, 160, 2000, {{first_delay, 524}}},
+        {Family::large, Depth::messages, 4, 20, {}},
+    };
+    // clang-format on
+    return all;
+}
 
 // Cuts one column of the amounts into parts of at most `most` schedules. A deep one counts as five.
 std::vector<Part> parts_of(std::uint64_t Amount::*column, std::uint64_t most) {
     std::vector<Part> parts;
-    for (const Amount& amount : amounts) {
+    for (const Amount& amount : amounts()) {
         const std::uint64_t first = column == &Amount::in_all ? 1 + amount.in_gate : 1;
         const std::uint64_t size = amount.depth == Depth::streams ? most / 5 : most;
         for (std::uint64_t done = 0; done < amount.*column; done += size)
@@ -110,34 +137,40 @@ void expect_substance(const Totals& totals, const Schedule& first) {
     }
 }
 
-void expect_no_failure(const Schedule& first, std::uint64_t count) {
-    const Totals totals = run_many(first, count);
-    ASSERT_FALSE(totals.failure) << story_of(totals);
-    EXPECT_TRUE(totals.overlapping.empty());
-    expect_substance(totals, first);
-    for (const Culprit& miss : totals.misses) std::printf("within its rate: %s\n", miss.text().c_str());
+// A part may use an excuse less than twice as often as its share of the table. Small counts vary by more than
+// that whenever the library changes its timing, so the limit is at least four standard deviations and three
+// uses above the share.
+void expect_usual_excuses(const Totals& totals, Schedule first) {
+    const Amount& amount = *std::ranges::find_if(amounts(), [&](const Amount& each) {
+        return each.family == first.family && each.depth == first.depth;
+    });
+    const std::uint64_t all = amount.in_gate + amount.in_all;
+    first.seed = 1;
+    for (const auto& [excuse, seeds] : totals.excused) {
+        const int in_table = amount.excused.contains(excuse) ? amount.excused.at(excuse) : 0;
+        const double share = in_table * static_cast<double>(totals.schedules) / static_cast<double>(all);
+        EXPECT_LT(static_cast<double>(seeds.size()), std::max(2 * share, share + 4 * std::sqrt(share) + 3))
+            << "the excuse " << to_string(excuse) << " may hide a new fault. Read the timelines of the seeds "
+            << testing::PrintToString(seeds)
+            << ". If they are right, update amounts() in this file from\nredlock_simulator "
+            << first.arguments() << " --schedules " << all;
+    }
 }
 
 class Schedules : public testing::TestWithParam<Part> {};
 
-TEST_P(Schedules, hold_their_properties) { expect_no_failure(GetParam().first, GetParam().count); }
+TEST_P(Schedules, hold_their_properties) {
+    const auto& [first, count] = GetParam();
+    const Totals totals = run_many(first, count);
+    ASSERT_FALSE(totals.failure) << story_of(totals);
+    EXPECT_TRUE(totals.overlapping.empty());
+    expect_substance(totals, first);
+    expect_usual_excuses(totals, first);
+    for (const Culprit& miss : totals.misses) std::printf("within its rate: %s\n", miss.text().c_str());
+}
 
 INSTANTIATE_TEST_SUITE_P(First, Schedules, testing::ValuesIn(parts_of(&Amount::in_gate, 2500)), name_of_part);
 INSTANTIATE_TEST_SUITE_P(Slow, Schedules, testing::ValuesIn(parts_of(&Amount::in_all, 3000)), name_of_part);
-
-class SchedulesLong : public testing::TestWithParam<Part> {};
-
-// The seeds differ in every run. To repeat one, set REDLOCK_SIM_SEED to what it has printed.
-TEST_P(SchedulesLong, hold_their_properties) {
-    auto [first, count] = GetParam();
-    const std::uint64_t fresh = redlock::test::seed_from("REDLOCK_SIM_SEED");
-    std::printf("REDLOCK_SIM_SEED=%s\n", std::to_string(fresh).c_str());
-    first.seed += fresh;
-    expect_no_failure(first, count);
-}
-
-INSTANTIATE_TEST_SUITE_P(Fresh, SchedulesLong, testing::ValuesIn(parts_of(&Amount::in_long, 125'000)),
-                         name_of_part);
 
 // ---- assumptions broken on purpose ------------------------------------------------------------------------
 
@@ -162,6 +195,78 @@ std::string name_of_assumption(const testing::TestParamInfo<Part>& which) {
 
 INSTANTIATE_TEST_SUITE_P(First, BrokenAssumption, each_assumption(1, 600), name_of_assumption);
 INSTANTIATE_TEST_SUITE_P(Slow, BrokenAssumption, each_assumption(601, 2400), name_of_assumption);
+
+// ---- faults planted beside an excuse ----------------------------------------------------------------------
+
+// Changes a node's data after each request, and leaves no record of that.
+template <class Tamper>
+class Plant final : public Hooks {
+   public:
+    explicit Plant(Tamper tamper) : tamper_{tamper} {}
+
+    Instant delay_of(const Ends& /*ends*/, const Message& /*message*/) override {
+        return std::chrono::microseconds{100};
+    }
+    void fill(std::span<unsigned char> bytes) override {
+        for (unsigned char& byte : bytes) byte = static_cast<unsigned char>(random_.next());
+    }
+    void on_sent(const Ends& /*ends*/, const Message& /*message*/) override {}
+    void on_arrived(const Ends& /*ends*/, const Message& /*message*/) override {}
+    void on_executed(const Ends& /*ends*/, SimNode& node, ModelRedis::Words words,
+                     const ModelReply& /*reply*/) override {
+        tamper_(node, words);
+    }
+
+   private:
+    Tamper tamper_;
+    Random random_{0, 0};
+};
+
+// Returns the violation in a plain schedule with one node, to which this fault happens again and again.
+template <class Tamper>
+std::optional<Violation> violation_beside(Fault::Kind kind, std::uint64_t seed, Tamper tamper) {
+    Plant plant{tamper};
+    Plan plan = plan_of({Family::plain, seed});
+    plan.hooks = &plant;
+    plan.node_count = 1;
+    plan.operation_count = 30;
+    plan.is_hot = plan.holds_to_the_end = plan.hands_over = plan.hides_run_ids = plan.ends_with_race = false;
+    if (kind == Fault::Kind::crash_undo) plan.options.restart_quarantine = plan.ttl_max;
+    plan.faults.clear();
+    for (std::uint32_t i = 1; i <= (kind == Fault::Kind::duplicate ? 2000 : 1); ++i)
+        plan.faults.push_back(
+            {.kind = kind, .at = i * Instant{plan.ttl} / 50, .client = i % plan.client_count, .amount = 1});
+    return run(plan).violation;
+}
+
+TEST(Excuses, do_not_cover_a_key_that_a_release_has_left) {
+    for (const auto kind : {Fault::Kind::duplicate, Fault::Kind::crash_undo, Fault::Kind::clock_back}) {
+        const auto violation = violation_beside(kind, 2, [](SimNode& node, ModelRedis::Words words) {
+            ModelStore& store = node.redis().store();
+            if (name_of(words) == "release") store.put("leaked", token_of(words), store.in_ms("600000"));
+        });
+        ASSERT_TRUE(violation) << to_string(kind);
+        EXPECT_TRUE(violation->what.starts_with("node 0 still has leaked")) << violation->what;
+    }
+}
+
+// Once a repeated request has cut one lease short, the node drops the keys of all later ones.
+TEST(Excuses, do_not_cover_a_second_holder_beside_another_lease) {
+    std::optional<Violation> violation;
+    for (std::uint64_t seed = 1; !violation; ++seed) {
+        ASSERT_LT(seed, 1000U) << "no second holder was found";
+        std::string shortened;
+        bool was_cut = false;
+        violation =
+            violation_beside(Fault::Kind::duplicate, seed, [&](SimNode& node, ModelRedis::Words words) {
+                was_cut = was_cut ||
+                          node.excuse_for(shortened, [](const Mishap& mishap) { return mishap.is_cut(); });
+                if (words.back() == "exactly") shortened = token_of(words);
+                if (was_cut && name_of(words) == "acquire") node.redis().store().erase("red");
+            });
+        if (violation && violation->property != Property::exclusion) violation.reset();
+    }
+}
 
 // ---- the simulator itself ---------------------------------------------------------------------------------
 

@@ -182,8 +182,7 @@ bool run_one(const Schedule& schedule, bool shrinks) {
     std::printf("\n%zu events, %zu acquisitions, %zu overlaps\n", outcome.events, outcome.acquired,
                 outcome.overlaps);
     for (const std::string_view mark : outcome.marks) std::printf("mark %s\n", std::string{mark}.c_str());
-    if (outcome.is_undecided)
-        std::puts("the race is undecided: a contender's patience is too short for the farthest one");
+    for (const Excuse excuse : outcome.excuses) std::printf("excuse %s\n", to_string(excuse).data());
     if (outcome.violation) std::puts(Culprit{schedule, *outcome.violation}.text().c_str());
     return !outcome.violation;
 }
@@ -252,12 +251,28 @@ void print(const Series& series) {
                 series.next.depth == Depth::streams ? "deep" : "", totals.schedules, totals.events,
                 totals.acquired, totals.digest);
     print_seeds("expected: two holders at once, because an assumption is broken", totals.overlapping);
-    print_seeds("expected: tokens out of order, because counters are lost and clocks are wrong",
-                totals.tokens_disordered);
-    print_seeds("expected: undecided races, because a patience is too short for the farthest contender",
-                totals.undecided);
     for (const Culprit& miss : totals.misses)
         std::printf("  within %d in a million: %s\n", misses_per_million, miss.text().c_str());
+}
+
+void print_excuses(const std::vector<Series>& all) {
+    std::printf("%-20s %9s %11s  first use\n", "excuse", "schedules", "per 100,000");
+    for (std::size_t i = 0; i < excuse_names.size(); ++i) {
+        const auto excuse = static_cast<Excuse>(i);
+        std::size_t uses = 0;
+        std::size_t schedules = 0;
+        std::string first;
+        for (const Series& series : all) {
+            schedules += series.totals.schedules;
+            uses += series.totals.uses_of(excuse);
+            if (uses == 0 || !first.empty()) continue;
+            Schedule schedule = series.next;
+            schedule.seed = series.totals.excused.at(excuse).front();
+            first = "  " + schedule.arguments();
+        }
+        std::printf("%-20s %9zu %11.0f%s\n", excuse_names[i].data(), uses,
+                    1e5 * static_cast<double>(uses) / static_cast<double>(schedules), first.c_str());
+    }
 }
 
 void print_faults(const Totals& totals) {
@@ -276,6 +291,7 @@ bool run_series(const Command& command) {
     std::vector<Series> all = series_of(command);
     run_in_turns(command, all);
     for (const Series& series : all) print(series);
+    print_excuses(all);
     if (!command.is_mixed) print_faults(all.front().totals);
     for (const Series& series : all) {
         if (!series.totals.failure) continue;

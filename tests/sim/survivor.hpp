@@ -2,6 +2,7 @@
 // Makes the calls of a NetworkPlanner's schedule, and checks that they succeed.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -48,8 +49,14 @@ class Survivor {
     }
 
     void expect(bool has_succeeded, const std::string& what) {
-        if (!has_succeeded && !client_.is_over_ && ++failures_ > plan_.failures_allowed)
-            client_.history_.report(Property::survives, what + " has failed");
+        if (has_succeeded || client_.is_over_) return;
+        const auto delays = [this, now = client_.network_.now()](const Fault& fault) {
+            return fault.at <= now && now <= fault.at + plan_.patience();
+        };
+        const bool is_first =
+            ++failures_ <= plan_.failures_allowed && std::ranges::any_of(plan_.faults, delays);
+        client_.history_.report_unless(given(is_first, Excuse::first_delay), Property::survives,
+                                       what + " has failed");
     }
 
     Task<bool> make(const Plan::Call& call) {

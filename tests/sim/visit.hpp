@@ -130,9 +130,10 @@ class Visit {
     }
 
     void check_wait() const {
-        if (!is_waiting_ || depends_on_chance() || now_ <= served_by_) return;
-        history_.report(Property::no_starvation,
-                        "the visitor has waited for more than " + in_ms(served_by_ - call().at));
+        if (!is_waiting_ || now_ <= served_by_) return;
+        history_.report_unless(given(depends_on_chance(), Excuse::second_busy_process),
+                               Property::no_starvation,
+                               "the visitor has waited for more than " + in_ms(served_by_ - call().at));
     }
 
     /// Returns for how long the resource has been free while a busy caller has waited, counting from `start`.

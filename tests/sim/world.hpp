@@ -43,7 +43,7 @@ class World {
         : plan_{plan},
           timeline_{with_timeline},
           network_{plan_, now_, queue_, timeline_},
-          history_{plan_, now_, timeline_} {
+          history_{plan_, now_, timeline_, network_.nodes()} {
         for (std::uint32_t c = 0; c < plan_.client_count; ++c)
             clients_.emplace_back(network_, history_, handovers_, c);
     }
@@ -57,7 +57,7 @@ class World {
         outcome_.kept = kept_.count();
         outcome_.readers = history_.readers();
         outcome_.overlaps = history_.overlap_count();
-        outcome_.fence_failures = history_.fence_failure_count();
+        outcome_.excuses = history_.excuses();
         for (const SimNode& node : network_.nodes()) {
             outcome_.native_deletes += node.native_deletes();
             outcome_.native_refusals += node.native_refusals();
@@ -89,8 +89,6 @@ class World {
 
     void work() {
         plan_faults();
-        // A cluster that changes its master may lose counters without a crash of its SimNode.
-        if (plan_.has_clusters() && plan_.may_forget()) history_.set_counters_lost();
         for (Client& client : clients_) client.start_working();
         live_with_faults();
         // An old connection to another node's server yields to that node's own connection after 10 s.
@@ -159,9 +157,11 @@ class World {
         const bool has_reader_won = std::any_of(clients_.begin(), readers_end,
                                                 [](const Client& client) { return client.is_holding(); });
         const std::uint32_t places = has_reader_won ? plan_.race_readers : std::max(plan_.race_permits, 1U);
-        outcome_.is_undecided = winners < places && !has_patience_for_farthest(plan_);
-        if (winners != places && !outcome_.is_undecided)
-            history_.report(Property::one_wins, std::to_string(winners) + " clients won the race");
+        if (winners != places) {
+            history_.report_unless(
+                given(winners < places && !has_patience_for_farthest(plan_), Excuse::far_contender),
+                Property::one_wins, std::to_string(winners) + " clients won the race");
+        }
         if (!history_.violation()) settle();
         if (!history_.violation()) check_orphans();
     }
@@ -206,7 +206,7 @@ class World {
         }
     }
 
-    /// No key may be left except those of clients that crashed or abandoned their leases.
+    /// No key may be left without an excuse for its token.
     void check_orphans() {
         for (std::size_t n = 0; n < network_.nodes().size(); ++n) {
             SimNode& node = network_.nodes()[n];
@@ -215,7 +215,7 @@ class World {
                 if (entry.expires_ms == ModelStore::forever_ms) {
                     history_.report(Property::no_orphans, "a key has no ttl: " + entry.key);
                 }
-                if (ModelStore::is_counter(entry) || is_excused(n)) continue;
+                if (ModelStore::is_counter(entry)) continue;
                 if (key.ends_with("readers")) {
                     for (const ModelStore::Member& reader : entry.members) {
                         if (reader.score * 1000 > node.wall_us()) check_token(n, key, reader.name);
@@ -231,44 +231,41 @@ class World {
     }
 
     void check_token(std::size_t n, const std::string& key, const std::string& token) {
-        if (is_excused(token)) return;
-        history_.report(Property::no_orphans, "node " + std::to_string(n) + " still has " + key +
-                                                  " with token " + token.substr(0, 6));
+        std::optional<Excuse> excuse;
+        for (const Client& client : clients_) {
+            if (client.holds(token)) return;
+            if (!excuse) excuse = client.excuse_for(token);
+        }
+        history_.report_unless(
+            excuse ? excuse : excuse_on(n, token), Property::no_orphans,
+            "node " + std::to_string(n) + " still has " + key + " with token " + token.substr(0, 6));
     }
 
-    /// All waiters are gone by now. After faults a queue may remain, but it must expire soon.
+    /// All waiters are gone by now. Each sends its delist only once, so a queue may remain, but must expire
+    /// soon.
     void check_queue(std::size_t n, const ModelStore::Entry& queue) {
         const milliseconds life = 2 * std::max(milliseconds{1000}, 4 * plan_.options.retry.cap);
         const milliseconds left{queue.expires_ms - network_.nodes()[n].wall_us() / 1000};
         const std::string what = "node " + std::to_string(n) + " keeps the queue " + queue.key;
-        if (left > life) history_.report(Property::no_orphans, what + " for too long");
-        // A waiter stays in a queue until the queue expires if the delist came too late (the node did not
-        // know the script) or was never sent (a slow node's backlog was full).
-        if (plan_.is_calm() && plan_.loads_scripts && plan_.options.backlog > 16) {
-            history_.report(Property::no_orphans, what + " although no client is waiting");
+        if (left > life)
+            history_.report_unless(excuse_on(n, queue.key, left - milliseconds{1}), Property::no_orphans,
+                                   what + " for too long");
+        for (const ModelStore::Member& waiter : queue.members) {
+            const auto excuse = excuse_on(n, waiter.name);
+            history_.report_unless(excuse ? excuse : network_.excuse_for(waiter.name, n),
+                                   Property::no_orphans, what + " for the waiter " + waiter.name);
         }
     }
 
-    [[nodiscard]] bool is_excused(const std::string& token) const {
-        // A key may stay until it expires if its request ran twice, if the request ran late on a connection
-        // that cannot be killed, if its release was undone, or if the node's clock is slower than the drift
-        // allows.
-        if (plan_.hides_run_ids || plan_.has(Fault::Kind::duplicate) || plan_.has(Fault::Kind::crash_undo) ||
-            plan_.has(Fault::Kind::resync) || plan_.has(Fault::Kind::failover) ||
-            plan_.has(Fault::Kind::migration) || plan_.broken == Broken::drift) {
-            return true;
-        }
+    /// Returns why a node may have a token, a waiter or a queue now, or so much later.
+    [[nodiscard]] std::optional<Excuse> excuse_on(std::size_t n, const std::string& name,
+                                                  milliseconds later = {}) {
         // If a request ran after the client had closed the connection, the next connection removes its key.
-        return (network_.ran_late(token) && !has_everybody_connected_) || network_.ran_astray(token) ||
-               std::any_of(clients_.begin(), clients_.end(),
-                           [&](const Client& client) { return client.has_excuse_for(token); });
-    }
-
-    /// A node whose clock was set back keeps a key for longer than its ttl.
-    [[nodiscard]] bool is_excused(std::size_t node) {
-        return std::any_of(plan_.faults.begin(), plan_.faults.end(), [&](const Fault& fault) {
-            return fault.kind == Fault::Kind::clock_back && fault.node == node;
-        });
+        const auto suits = [this](const Mishap& mishap) {
+            return !mishap.is_cut() && (mishap.excuse != Excuse::late_request || !has_everybody_connected_);
+        };
+        const auto excuse = network_.nodes()[n].excuse_for(name, suits, later);
+        return excuse ? excuse : given(plan_.broken == Broken::drift, Excuse::broken_on_purpose);
     }
 
     /// Returns the longest time that a node may be excluded. A replacement or promotion is noticed only by
@@ -330,16 +327,15 @@ class World {
     /// - Its request went to another node's server, on a dead connection that no new one has killed.
     /// - A node's clock went back, so an adopter saw a key that outlasts the run, and expects it everywhere.
     void check_nothing_owed() {
-        bool has_useless = false;
-        for (std::size_t n = 0; n < plan_.node_count; ++n) has_useless |= plan_.wiring.is_useless(n);
-        const bool keys_outlast = std::ranges::any_of(plan_.faults, [&](const Fault& fault) {
-            return fault.kind == Fault::Kind::clock_back && std::chrono::microseconds{fault.amount} > now_;
-        });
-        if (has_useless && (plan_.has(Fault::Kind::moved) || keys_outlast)) return;
         for (std::uint32_t c = 0; c < clients_.size(); ++c) {
             if (clients_[c].is_crashed() || clients_[c].is_settled()) continue;
-            history_.report(Property::nothing_owed,
-                            "client " + std::to_string(c) + " still has pending work");
+            bool has_cause = false;
+            for (std::size_t n = 0; n < plan_.node_count; ++n) {
+                has_cause |= plan_.wiring.is_useless(n) &&
+                             (network_.went_astray(c, n) || history_.has_adopted_lasting_key(c));
+            }
+            history_.report_unless(given(has_cause, Excuse::useless_node), Property::nothing_owed,
+                                   "client " + std::to_string(c) + " still has pending work");
         }
     }
 
@@ -396,7 +392,12 @@ class World {
             case Event::Kind::wake:
                 if (clients_[event.subject].wake_at == event.at) step(event.subject);
                 break;
-            case Event::Kind::fault: begin(plan_.faults[event.subject], event.subject); break;
+            case Event::Kind::fault: {
+                const Fault& fault = plan_.faults[event.subject];
+                network_.nodes()[fault.node].record(blame_for(fault), {},
+                                                    [&] { begin(fault, event.subject); });
+                break;
+            }
             case Event::Kind::fault_end: end(plan_.faults[event.subject]); break;
             default:
                 if (const auto client = network_.happen(event)) step(*client);
@@ -406,11 +407,9 @@ class World {
     void step(std::uint32_t index) {
         Client& client = clients_[index];
         for (SimNode& node : network_.nodes()) {
-            if (node.redis().store().has_forgotten_counter()) history_.set_counters_lost();
             if (!node.counter_fault().empty())
                 history_.report(Property::counter_lasts, std::string{node.counter_fault()});
         }
-        if (network_.has_shortened_late()) history_.set_shortened_late();
         if (const auto& breach = network_.breach()) history_.report(breach->first, breach->second);
         client.step();
         const Instant wake_at = client.next_wake();
@@ -418,6 +417,20 @@ class World {
         client.wake_at = wake_at;
         if (wake_at != never) queue_.add(std::max(wake_at, now_), Event::Kind::wake, index);
         client.wake_at = std::max(wake_at, now_);
+    }
+
+    /// Keeping schedules let nodes forget and vote on, and rely on repairs. Those are too slow for a new
+    /// lock.
+    [[nodiscard]] Blame blame_for(const Fault& fault) const {
+        using Kind = Fault::Kind;
+        if (fault.kind == Kind::clock_back) return {Excuse::clock_set_back};
+        const bool goes_back =
+            fault.kind == Kind::crash_undo || fault.kind == Kind::failover || fault.kind == Kind::resync;
+        const bool votes_on =
+            fault.kind == Kind::clock_forward || fault.is_flush() ||
+            ((goes_back || fault.kind == Kind::crash_lose) && !plan_.options.restart_quarantine);
+        return {given(goes_back, Excuse::old_data),
+                given(votes_on && plan_.family == Family::keeping, Excuse::new_lock_forgotten)};
     }
 
     void begin(const Fault& fault, std::uint32_t index) {

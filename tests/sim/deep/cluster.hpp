@@ -92,7 +92,10 @@ class Cluster {
         if (keys.empty()) return std::nullopt;
         if (zombie_ && zombie_->member == member) {
             ++redirections_.zombie_replies;
+            compare_counters(keys);
             ModelReply reply = zombie_->redis.execute(words, node_.wall_us());
+            compare_counters(keys);
+            node_.miss_removal(removed_by(words), Excuse::wrong_server);
             static_cast<void>(zombie_->redis.channels().take_notices());
             return reply;
         }
@@ -175,6 +178,16 @@ class Cluster {
     };
 
     [[nodiscard]] ModelStore& store() { return node_.redis().store(); }
+
+    /// What only the old master or only the new one has counted is lost to the other.
+    void compare_counters(Words keys) {
+        zombie_->redis.store().set_time(node_.wall_us());
+        for (const std::string_view key : keys) {
+            const std::int64_t theirs = zombie_->redis.store().counter_at(key).value_or(0);
+            const std::int64_t ours = store().counter_at(key).value_or(0);
+            if (theirs != ours) node_.lose_counter(key, {std::max(theirs, ours), std::min(theirs, ours)});
+        }
+    }
 
     [[nodiscard]] std::string id_of(std::uint32_t member) const {
         return detail::joined({"c", index_, "m", member});

@@ -33,6 +33,7 @@
 #include "sim/outcome.hpp"
 #include "sim/plan.hpp"
 #include "sim/timeline.hpp"
+#include "sim/traffic.hpp"
 
 namespace redlock::sim::deep {
 
@@ -156,6 +157,9 @@ class Network {
         const std::size_t size = std::min(bytes.size(), room_of(connection));
         connection.awaits_room = size < bytes.size();
         if (size == 0) return 0;
+        if (connection.to_server.pieces.empty() && connection.to_client.pieces.empty() &&
+            connection.inbound.empty())
+            connection.traffic.on_idle();
         if (!connection.is_dead) post_to_server(id, {Piece::Kind::bytes, std::string{bytes.substr(0, size)}});
         if (std::exchange(connection.resets_sender, false))
             post(connection.to_client, {Piece::Kind::reset}, Event::Kind::to_client, id);
@@ -255,16 +259,21 @@ class Network {
     [[nodiscard]] const std::optional<std::pair<Property, std::string>>& breach() const noexcept {
         return breach_;
     }
-    [[nodiscard]] bool has_shortened_late() const noexcept { return has_shortened_late_; }
-    /// Returns true if a request with this token ran after the client's end of the connection was closed.
-    [[nodiscard]] bool ran_late(const std::string& token) const {
-        return std::find(late_tokens_.begin(), late_tokens_.end(), token) != late_tokens_.end();
+
+    /// Asks the connection on which the waiter last wrote to this node.
+    [[nodiscard]] std::optional<Excuse> excuse_for(const std::string& waiter, std::size_t node) const {
+        for (auto at = connections_.rbegin(); at != connections_.rend(); ++at) {
+            if (at->server == node && at->traffic.has_named(waiter))
+                return at->traffic.excuse_for(waiter, at->is_client_open && at->session && !at->is_dead);
+        }
+        return std::nullopt;
     }
 
-    /// Returns true if a request with this token ran on another node's server. The release may go to the
-    /// node's own server, which never saw the request, so the key may stay until it expires.
-    [[nodiscard]] bool ran_astray(const std::string& token) const {
-        return std::find(astray_tokens_.begin(), astray_tokens_.end(), token) != astray_tokens_.end();
+    /// Returns true if the client has reached another node's server at this node's address.
+    [[nodiscard]] bool went_astray(std::uint32_t client, std::size_t node) const {
+        return std::ranges::any_of(connections_, [=](const Connection& each) {
+            return each.client == client && each.node == node && each.server != node && each.was_connected;
+        });
     }
 
    private:
@@ -309,6 +318,7 @@ class Network {
         Pipe to_server{};
         Pipe to_client{};
         std::string inbound{};  ///< has reached the client but has not been read yet
+        Traffic traffic{};
     };
 
     [[nodiscard]] bool is_cluster(std::uint32_t node) const noexcept {
@@ -530,13 +540,21 @@ class Network {
         Session& session = *connection.session;
         Server& server = servers_[connection.server];
         const bool is_late = !connection.is_client_open;
-        const std::string_view token = token_of(words_);
         const bool had_served = session.has_served;
         const bool has_keys = words_[0] == "SET" || (words_[0].starts_with("EVAL") && words_[2] != "0");
         if (has_keys && session.decoy && is_stranger(*session.decoy))
             report(Property::only_ours, "a client wrote to a server outside the cluster");
-        Answer answer = server.answer(session, words_);
-        if (session.has_served) check_request(connection, is_late, token);
+        ConnectionId& served = served_[connection.client * Plan::nodes_max + connection.node];
+        Blame blame = is_late ? blame_for_late(words_, plan_, id < served) : Blame{};
+        if (connection.server != connection.node) blame.longer = Excuse::wrong_server;
+        Answer answer;
+        nodes_[connection.server].record(blame, words_, [&] { answer = server.answer(session, words_); });
+        if (session.has_served) served = std::max(served, id);
+        if (session.has_served) check_request(connection, is_late);
+        const bool is_refused = answer.bytes.starts_with('-');
+        connection.traffic.on_served(nodes_[connection.server], words_, is_refused, plan_.options.backlog);
+        if (connection.server != connection.node && !is_refused)
+            nodes_[connection.node].miss_removal(removed_by(words_), Excuse::wrong_server);
         if (!had_served && session.has_served) connects_.forgive(connection.client, connection.node);
         if (answer.kills) answer.bytes = resp_of_number(kill(connection, *answer.kills));
         note(connection, is_late, answer.bytes);
@@ -549,16 +567,12 @@ class Network {
         end_at_server(id);
     }
 
-    void check_request(const Connection& connection, bool is_late, std::string_view token) {
+    void check_request(const Connection& connection, bool is_late) {
         const Session& session = *connection.session;
         if (session.db != plan_.wiring.db) {
             report(Property::only_ours, "a request ran in the wrong database: " + std::to_string(session.db));
         }
-        if (connection.server != connection.node) astray_tokens_.emplace_back(token);
-        if (!is_late) return;
-        late_tokens_.emplace_back(token);
-        has_shortened_late_ |= plan_.hides_run_ids && words_.back() == "exactly";
-        if (!plan_.hides_run_ids && is_replaced(connection)) {
+        if (is_late && !plan_.hides_run_ids && is_replaced(connection)) {
             report(Property::no_orphans, "a request ran on a connection that had been replaced");
         }
     }
@@ -800,11 +814,10 @@ class Network {
     std::array<Instant, Plan::nodes_max> unknown_until_{};
     std::array<Instant, Plan::nodes_max> moved_until_{};
     std::array<Instant, std::size_t{Plan::clients_max} * Plan::nodes_max> turned_away_at_{};
-    std::vector<std::string> late_tokens_;
-    std::vector<std::string> astray_tokens_;
+    /// For each link, the newest connection on which a request has run.
+    std::array<ConnectionId, std::size_t{Plan::clients_max} * Plan::nodes_max> served_{};
     std::vector<std::string_view> words_;
     std::optional<std::pair<Property, std::string>> breach_;
-    bool has_shortened_late_ = false;
     std::size_t strangers_ = 0;
 };
 
