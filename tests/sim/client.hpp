@@ -384,12 +384,12 @@ class SimClient final {
     Task<bool> wait_for_turn(Relay& relay) {
         const SimLeasePtr lease = co_await acquire(claims_.red(), to_keep(), {});
         if (!lease || is_over_) co_return false;
-        relay.take(index_ == 0);
+        relay.take(index_);
         co_return co_await pass_on(lease, relay);
     }
 
     Task<bool> pass_on(SimLeasePtr lease, Relay& relay) {
-        relay.release();
+        relay.release(index_);
         co_return co_await release(std::move(lease));
     }
 

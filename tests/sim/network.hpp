@@ -154,11 +154,12 @@ class Network {
 
     /// Asks the connection on which the waiter last wrote to this node.
     [[nodiscard]] std::optional<Excuse> excuse_for(const std::string& waiter, std::size_t node) const {
-        for (auto at = connections_.rbegin(); at != connections_.rend(); ++at) {
-            if (at->node == node && at->traffic.has_named(waiter))
-                return at->traffic.excuse_for(waiter, at->is_client_open && at->is_at_node);
+        std::optional<Excuse> excuse;
+        for (const Connection& each : connections_) {
+            if (each.node == node && each.traffic.has_named(waiter))
+                excuse = each.traffic.excuse_for(waiter, each.is_client_open && each.is_at_node);
         }
-        return std::nullopt;
+        return excuse;
     }
 
     void crash(std::uint32_t node) {

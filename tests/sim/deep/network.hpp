@@ -262,11 +262,13 @@ class Network {
 
     /// Asks the connection on which the waiter last wrote to this node.
     [[nodiscard]] std::optional<Excuse> excuse_for(const std::string& waiter, std::size_t node) const {
-        for (auto at = connections_.rbegin(); at != connections_.rend(); ++at) {
-            if (at->server == node && at->traffic.has_named(waiter))
-                return at->traffic.excuse_for(waiter, at->is_client_open && at->session && !at->is_dead);
+        std::optional<Excuse> excuse;
+        for (const Connection& each : connections_) {
+            if (each.server == node && each.traffic.has_named(waiter))
+                excuse =
+                    each.traffic.excuse_for(waiter, each.is_client_open && each.session && !each.is_dead);
         }
-        return std::nullopt;
+        return excuse;
     }
 
     /// Returns true if the client has reached another node's server at this node's address.
