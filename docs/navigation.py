@@ -19,8 +19,7 @@ def groups() -> dict[str, list[pathlib.Path]]:
     found = {title: [ROOT / path for path in re.findall(r"\]\(([^)#]+\.md)\)", rows)]
              for title, rows in zip(parts[1::2], parts[2::2])}
     found["Internals"] = sorted((ROOT / "docs/internals").glob("*.md"))
-    found["Tests"] = [ROOT / "tests/README.md", *sorted((ROOT / "tests").glob("*/**/README.md")),
-                      ROOT / "tests/model/RESULTS.md"]
+    found["Tests"] = [ROOT / "tests/README.md", *sorted((ROOT / "tests").glob("*/**/README.md"))]
     return found
 
 

@@ -15,7 +15,7 @@ version=$(sed -n 's/^#define REDLOCK_VERSION "\(.*\)"$/\1/p' include/redlock/ver
 python3 -B docs/navigation.py >"$out/navigation.dox"
 {
     cat docs/Doxyfile
-    printf 'INPUT += "%s"\n' "$out/navigation.dox" tests/model/RESULTS.md tests/README.md tests/*/README.md tests/*/*/README.md
+    printf 'INPUT += "%s"\n' "$out/navigation.dox" tests/README.md tests/*/README.md tests/*/*/README.md
     printf 'PROJECT_NUMBER = %s\nOUTPUT_DIRECTORY = "%s"\n' "$version" "$out"
 } | doxygen -
 rm -- "$out/navigation.dox"

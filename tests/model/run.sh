@@ -5,7 +5,7 @@
 #
 # usage: run.sh [--long] [--markdown]
 #   --long      also explore larger models
-#   --markdown  print the results as Markdown: tests/model/run.sh --long --markdown > tests/model/RESULTS.md
+#   --markdown  print the results as Markdown
 #
 # Exit status: 0 if all results are as expected; 1 if any is not; 2 for a usage error or a model checker failure;
 # 77 if a tool is missing (a compiler, or Python with z3) and the rest was as expected. If CI is set, a missing
