@@ -98,7 +98,7 @@ prove() {
 if ((${#markdown[@]})); then
     echo '# Results'
     echo
-    echo "This page is the output of \`tests/model/run.sh ${long[*]:+${long[*]} }--markdown\`. [README.md](README.md) explains the terms."
+    echo "This page is the output of \`tests/model/run.sh ${long[*]:+${long[*]} }--markdown\`. tests/model/README.md explains the terms."
 fi
 
 heading 'Induction: the fencing tokens of exclusive locks'
