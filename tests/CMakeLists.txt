@@ -130,7 +130,8 @@ function(redlock_suite label timeout_s slots)
   if(arg_SLOW)
     list(JOIN arg_SLOW ":" slow)
     # The COST makes them start first. If they started last, the other processor would sit idle.
-    redlock_each_test(${program} ${label}-slow "${slow}" LABELS ${label}-slow TIMEOUT 300 PROCESSORS ${slots} COST 10)
+    math(EXPR slow_s "${timeout_s} * 5 / 2")
+    redlock_each_test(${program} ${label}-slow "${slow}" LABELS ${label}-slow TIMEOUT ${slow_s} PROCESSORS ${slots} COST 10)
     string(APPEND others ":${slow}")
   endif()
   if(arg_TOGETHER)
@@ -163,7 +164,7 @@ redlock_suite(
   SLOW ClusterChaos.* ClusterGrowth.* FencingFaults.* FencingStress.* Flight.* Lists.* Managed.* Mark.* Procedure.*
        Promotion.* RealCluster.* RenewedKinds.* Sentinel.* SentinelFailover.*)
 redlock_suite(unit 60 ${redlock_busy} redlock_scripted_world redlock_test_places)
-redlock_suite(sim 300 ${redlock_busy} redlock_test_support redlock_test_places SLOW Slow/*)
+redlock_suite(sim 600 ${redlock_busy} redlock_test_support redlock_test_places SLOW Slow/*)
 # The linker keeps the first copy of an inline function, so the optimised simulators must come before the tests.
 target_link_options(redlock_sim_tests PRIVATE $<TARGET_OBJECTS:redlock_simulation>)
 set_target_properties(redlock_sim_tests PROPERTIES LINK_DEPENDS $<TARGET_OBJECTS:redlock_simulation>)

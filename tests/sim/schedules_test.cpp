@@ -84,15 +84,12 @@ const std::vector<Amount>& amounts() {
     return all;
 }
 
-// Cuts one column of the amounts into parts of at most `most` schedules. A deep one counts as five.
-std::vector<Part> parts_of(std::uint64_t Amount::*column, std::uint64_t most) {
+// Each amount is one part, because the doubling of an excuse would not show in a smaller one.
+std::vector<Part> parts_of(std::uint64_t Amount::*column) {
     std::vector<Part> parts;
     for (const Amount& amount : amounts()) {
         const std::uint64_t first = column == &Amount::in_all ? 1 + amount.in_gate : 1;
-        const std::uint64_t size = amount.depth == Depth::streams ? most / 5 : most;
-        for (std::uint64_t done = 0; done < amount.*column; done += size)
-            parts.push_back(
-                {{amount.family, first + done, amount.depth}, std::min(size, amount.*column - done)});
+        if (amount.*column > 0) parts.push_back({{amount.family, first, amount.depth}, amount.*column});
     }
     return parts;
 }
@@ -169,8 +166,8 @@ TEST_P(Schedules, hold_their_properties) {
     for (const Culprit& miss : totals.misses) std::printf("within its rate: %s\n", miss.text().c_str());
 }
 
-INSTANTIATE_TEST_SUITE_P(First, Schedules, testing::ValuesIn(parts_of(&Amount::in_gate, 2500)), name_of_part);
-INSTANTIATE_TEST_SUITE_P(Slow, Schedules, testing::ValuesIn(parts_of(&Amount::in_all, 3000)), name_of_part);
+INSTANTIATE_TEST_SUITE_P(First, Schedules, testing::ValuesIn(parts_of(&Amount::in_gate)), name_of_part);
+INSTANTIATE_TEST_SUITE_P(Slow, Schedules, testing::ValuesIn(parts_of(&Amount::in_all)), name_of_part);
 
 // ---- assumptions broken on purpose ------------------------------------------------------------------------
 
