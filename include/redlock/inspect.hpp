@@ -12,7 +12,7 @@
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_5 {
+namespace redlock { inline namespace v0_6 {
 
 /// The state of one resource when the nodes were asked. It may have changed since.
 struct Inspection {

@@ -27,7 +27,7 @@
 #include "redlock/detail/client/sync_waits.hpp"
 #include "redlock/detail/engine/turn.hpp"
 
-namespace redlock { inline namespace v0_5 {
+namespace redlock { inline namespace v0_6 {
 
 template detail::Door::Owner detail::open_door<>(std::unique_ptr<TransportBase>,
                                                  std::unique_ptr<const ClockBase>, const Options&);

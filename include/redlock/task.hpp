@@ -12,7 +12,7 @@
 
 #include "redlock/detail/base/recycler.hpp"
 
-namespace redlock { inline namespace v0_5 {
+namespace redlock { inline namespace v0_6 {
 
 template <class T = void>
 class Task;

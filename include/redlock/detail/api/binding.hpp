@@ -15,7 +15,7 @@
 #include "redlock/detail/hiredis/transport.hpp"
 #include "redlock/interface.hpp"
 
-namespace redlock { inline namespace v0_5 {
+namespace redlock { inline namespace v0_6 {
 
 namespace detail {
 

@@ -15,7 +15,7 @@
 #include "redlock/detail/base/inline.hpp"
 #include "redlock/detail/base/times.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Returns `text` as a JSON string.
 [[nodiscard]] inline std::string json_of(std::string_view text) {
@@ -106,7 +106,7 @@ template <class List>
 
 }}}  // namespace redlock::detail
 
-namespace redlock { inline namespace v0_5 {
+namespace redlock { inline namespace v0_6 {
 
 REDLOCK_INLINE std::string to_string(const CheckReport& report) {
     std::string text;

@@ -33,7 +33,7 @@
 #include "redlock/inspect.hpp"
 #include "redlock/resources.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 template <class = Lazy>
 class ClientDoor final : public Door {

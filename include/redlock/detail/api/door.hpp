@@ -27,7 +27,7 @@
 #include "redlock/result.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 class Scheduler;
 class TransportBase;

@@ -16,7 +16,7 @@
 #include "redlock/detail/base/inline.hpp"
 #include "redlock/detail/base/uri.hpp"
 
-namespace redlock { inline namespace v0_5 {
+namespace redlock { inline namespace v0_6 {
 
 REDLOCK_INLINE std::string Endpoint::display() const {
     const bool is_socket = scheme_ == Scheme::unix_socket;

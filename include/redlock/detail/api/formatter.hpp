@@ -7,7 +7,7 @@
 
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Selects our formatters. They name no type, so a program's own are more specialized, and win.
 template <class T, class Char>

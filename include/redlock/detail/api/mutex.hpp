@@ -22,7 +22,7 @@
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/mutex.hpp"
 
-namespace redlock { inline namespace v0_5 {
+namespace redlock { inline namespace v0_6 {
 
 namespace detail {
 

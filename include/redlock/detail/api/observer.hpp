@@ -17,7 +17,7 @@
 #include "redlock/detail/base/inline.hpp"
 #include "redlock/detail/base/times.hpp"
 
-namespace redlock { inline namespace v0_5 {
+namespace redlock { inline namespace v0_6 {
 
 namespace detail {
 

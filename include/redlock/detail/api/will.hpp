@@ -20,7 +20,7 @@
 #include "redlock/detail/will/report.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Returns what has become of each file whose process is dead. It does not look at a file if `skips(path)`.
 template <class Skips>

@@ -7,7 +7,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// The number must fit. Outside a template, g++ would call the cast useless if both types are the same.
 template <class Size = std::size_t, std::unsigned_integral Number>

@@ -10,7 +10,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 template <class Range, class Predicate>
 [[nodiscard]] constexpr bool any_of(const Range& items, const Predicate& matches) {

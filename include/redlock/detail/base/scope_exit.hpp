@@ -6,7 +6,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Calls a function when it is destroyed.
 template <class Function>

@@ -12,7 +12,7 @@
 
 #include "redlock/detail/base/format.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Finds a secret in every form in which servers echo an argument: verbatim, with unprintable characters
 /// replaced, escaped, or truncated.

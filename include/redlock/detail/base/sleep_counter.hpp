@@ -8,7 +8,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// On resume, the system sets its wall clock forward. So each step forward counts as sleep. A step back is
 /// cancelled, or it would prolong every delay and hide the next sleep. Thread-safe; never blocks.

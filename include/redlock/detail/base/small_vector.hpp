@@ -13,7 +13,7 @@
 #include <type_traits>
 #include <utility>
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Allocates only if it holds more than `InPlace` elements. Moving a T must not throw.
 template <class T, std::uint32_t InPlace>

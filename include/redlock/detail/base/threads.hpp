@@ -9,7 +9,7 @@
 #include <thread>
 #include <utility>
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Blocks signals for its lifetime. Threads started meanwhile inherit the mask, so the application's handlers
 /// run only on the application's threads. A thread still receives the signals that it causes itself, such as

@@ -27,7 +27,7 @@
 #include "redlock/task.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// If the node has no key, its vote is the one that an attempt would get, as far as we can tell.
 [[nodiscard]] inline Inspection::Node inspected_node(NodeReport report, const Ballot& ballot,

@@ -11,7 +11,7 @@
 #include "redlock/detail/protocol/reply.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// `text` applies if the fault contains `words`.
 struct Remedy {

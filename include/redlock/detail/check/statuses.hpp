@@ -16,7 +16,7 @@
 #include "redlock/result.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 [[nodiscard]] inline NodeStatus::Role role_from_fault(std::string_view fault) noexcept {
     if (fault == not_a_master.text) return NodeStatus::Role::replica;

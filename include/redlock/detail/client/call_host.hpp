@@ -6,7 +6,7 @@
 #include "redlock/detail/client/locker.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Client implements it with threads, and the simulators without. Thread-safe.
 class CallHost {

@@ -18,7 +18,7 @@
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/threads.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// A pool that grows, so that no callback waits for others longer than `serial_time`: while a callback is
 /// queued, a thread is free for it, up to `threads_max`. Idle threads exit. Each thread shares ownership of

@@ -20,7 +20,7 @@
 #include "redlock/detail/nodes/will_entry.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Thread-safe.
 template <class = Lazy>

@@ -11,7 +11,7 @@
 #include "redlock/detail/client/async_calls.hpp"
 #include "redlock/detail/engine/call.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Drives and resumes coroutines until the Redlock is destroyed. Renewals have their own thread, so a slow
 /// coroutine cannot delay them.

@@ -36,7 +36,7 @@
 #include "redlock/task.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// A blocking call runs one of these tasks with Engine::run(), and an asynchronous call with a RunningCall.
 /// Locker starts no thread, so the simulators use it as it is. Thread-safe.

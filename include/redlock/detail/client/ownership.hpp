@@ -7,7 +7,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Is set while this thread is in drop_without_waiting(). A deleter takes no arguments, so it asks here.
 [[nodiscard]] inline bool& must_not_wait() noexcept {

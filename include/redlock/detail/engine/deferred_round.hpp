@@ -9,7 +9,7 @@
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Waits for connections until `connect_by`. Then it replaces `round` by the one that `rebuild` returns, with
 /// a fresh clock (R1, R5, R22), and gives its verdict. `rebuild` gets the verdict of the wait. If it returns

@@ -35,7 +35,7 @@
 #include "redlock/options.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 class Engine final : public Scheduler {
    public:

@@ -7,7 +7,7 @@
 
 #include "redlock/detail/nodes/round.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Locker passes these on to the waiters, the repairer and the watch, and Client to its background thread.
 /// The caller holds no mutex. The defaults suit an engine that has none of them.

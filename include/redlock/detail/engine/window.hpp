@@ -15,7 +15,7 @@
 #include "redlock/detail/nodes/backlog_shares.hpp"
 #include "redlock/detail/nodes/round.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Each lane has a width of its own, so that work for one slow node takes no room from the others.
 enum class Lane : std::uint8_t { calls, extensions, repairs };

@@ -10,7 +10,7 @@
 
 #include "redlock/detail/platform/platform.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 using platform::WakeUp;
 

@@ -9,7 +9,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Doubles the reconnect delay with each failure, with jitter, until a request is answered (R22).
 class Backoff {

@@ -30,7 +30,7 @@
 #include "redlock/endpoint.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Has a stream in use, a connect attempt, or neither. It has both if the stream has been silent for so long
 /// that it may be dead. TransportBase documents the public functions.

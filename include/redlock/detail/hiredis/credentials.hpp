@@ -21,7 +21,7 @@
 #include "redlock/endpoint.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// The result of one call of Options::credentials.
 struct CredentialsAnswer {

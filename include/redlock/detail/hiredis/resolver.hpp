@@ -26,7 +26,7 @@
 #include "redlock/detail/hiredis/system.hpp"
 #include "redlock/detail/platform/ip_address.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 struct LookupOutcome {
     std::vector<std::string> addresses{};  ///< numeric, in the system's order of preference

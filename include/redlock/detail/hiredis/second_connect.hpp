@@ -8,7 +8,7 @@
 
 #include "redlock/detail/hiredis/system.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// The kernel resends a lost SYN only after a second, when connect_timeout is over. Only the handshakes race:
 /// of two logins, one could kill the other (R20).

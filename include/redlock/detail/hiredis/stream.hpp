@@ -22,7 +22,7 @@
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/hiredis/api.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Keeps a Fault together with its text, which a Fault only points to.
 struct StoredFault {

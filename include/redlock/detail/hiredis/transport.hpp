@@ -28,7 +28,7 @@
 #include "redlock/hiredis/api.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Keeps one non-blocking connection per node.
 template <class System>
@@ -228,7 +228,7 @@ extern template class Connection<OperatingSystem>;
 
 }}}  // namespace redlock::detail
 
-namespace redlock { inline namespace v0_5 { namespace hiredis {
+namespace redlock { inline namespace v0_6 { namespace hiredis {
 
 /// The transport over real sockets.
 class Transport : public detail::BasicTransport<detail::OperatingSystem> {

@@ -21,7 +21,7 @@
 #include "redlock/detail/protocol/reply.hpp"
 #include "redlock/hiredis/api.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// A queue of bytes. The rest is moved to the front only after at least as much has been consumed, so a long
 /// backlog takes linear time however little the socket accepts per write.

@@ -27,7 +27,7 @@
 #include "redlock/task.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 template <class = Lazy>
 class Adoption {

@@ -9,7 +9,7 @@
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Call it if `begin()` has said `busy`. Waits until the changes before this one have ended, and calls it
 /// again. They end within the validity, and so does this wait.

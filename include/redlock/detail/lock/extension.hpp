@@ -13,7 +13,7 @@
 #include "redlock/detail/protocol/claim.hpp"
 #include "redlock/fwd.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// What a share() makes of a lease.
 struct AsReader final : Counted {

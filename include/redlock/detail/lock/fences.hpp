@@ -15,7 +15,7 @@
 #include "redlock/detail/protocol/reply.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Holds one number per resource, in the claim's order, or none without fencing. If an acquire takes several
 /// numbers per resource, this is the last.

@@ -29,7 +29,7 @@
 #include "redlock/result.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 using LeasePtr = Ref<Lease>;
 

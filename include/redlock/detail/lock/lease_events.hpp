@@ -6,7 +6,7 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/lock/lease.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Locker passes these on to the waiters and the renewer, and Client to its background thread. The
 /// caller holds no mutex. The defaults suit a client that has none of them.

@@ -21,7 +21,7 @@
 #include "redlock/detail/protocol/reader_commands.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Asks each node, once per Options::watch_interval, whether it still has its *witness*: the renewed lease
 /// whose keys it has had for the longest time. A younger key could hide that the node was flushed. Driver

@@ -10,7 +10,7 @@
 #include "redlock/detail/protocol/reply.hpp"
 #include "redlock/detail/protocol/vacancies.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Knows nothing but the votes.
 class PermitChoice {

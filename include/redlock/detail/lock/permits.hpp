@@ -29,7 +29,7 @@
 #include "redlock/result.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Returns the claim for one permit of a pool.
 [[nodiscard]] inline ClaimPtr permit_claim(const ClaimPtr& pool, std::size_t number) {

@@ -9,7 +9,7 @@
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Each holder has a Lease of its own, which it extends and may lose. One holder's renewal serves them all.
 /// The last to leave releases the token.

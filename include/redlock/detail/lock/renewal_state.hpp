@@ -11,7 +11,7 @@
 #include "redlock/detail/base/timers.hpp"
 #include "redlock/fwd.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// The ttl that the renewer asks for, and the time that the validity must not pass.
 struct Renewal {

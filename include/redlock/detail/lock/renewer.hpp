@@ -26,7 +26,7 @@
 #include "redlock/result.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Keeps the time for all leases. It also tells the repairer and the watch when they are due. Thread-safe.
 /// The mutex is not held during I/O, callbacks or events.

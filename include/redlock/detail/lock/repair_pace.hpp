@@ -8,7 +8,7 @@
 
 #include "redlock/detail/base/time_point.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Each process of a fleet sees the same restart, so repairs wait for a random part of a delay. It doubles
 /// while the node *flaps*: while it is suspected again soon after its repairs were due.

@@ -25,7 +25,7 @@
 #include "redlock/task.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// What kept a put-back from succeeding.
 struct Obstacles {

@@ -24,7 +24,7 @@
 #include "redlock/result.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Exists only if there is an observer. Thread-safe. If memory runs out, an event counts as missed.
 class Reporter {

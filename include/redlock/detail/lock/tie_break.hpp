@@ -12,7 +12,7 @@
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Returns the pause for a tie-break that has taken `elapsed` so far. The pause grows with that time, so a
 /// long node_timeout costs few probes.

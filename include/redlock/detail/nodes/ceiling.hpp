@@ -9,7 +9,7 @@
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// A ceiling starts at the last fencing token that the acquire reserved. If a rival's failed attempt takes a
 /// node's counter above it, the holder *raises* it: it proposes a larger number, and every extension carries

@@ -15,7 +15,7 @@
 #include "redlock/detail/base/times.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// The size of a jump of a node's wall clock, and when we noticed it.
 struct ClockJump {

@@ -12,7 +12,7 @@
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Driver only.
 class Closing {

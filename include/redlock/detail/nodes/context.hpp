@@ -15,7 +15,7 @@
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Holds the options and the two seams. It outlives all parts. Thread-safe, except as TransportBase says.
 class Context {

@@ -22,7 +22,7 @@
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// A call gives its round a limit, which allows for the farthest node. The round then waits only as long as
 /// the nearest quorum may need, unless prolong() finds a reason for more. Once a quorum has answered, the

@@ -24,7 +24,7 @@
 #include "redlock/detail/protocol/claim.hpp"
 #include "redlock/events.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 [[nodiscard]] inline std::chrono::microseconds in_us(std::chrono::nanoseconds time) noexcept {
     return std::chrono::duration_cast<std::chrono::microseconds>(time);

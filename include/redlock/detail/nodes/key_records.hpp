@@ -19,7 +19,7 @@
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// What a lease keeps of a round. The rest of the round is freed.
 struct RoundSummary final : Counted {

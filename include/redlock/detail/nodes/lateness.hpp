@@ -15,7 +15,7 @@
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/events.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Follows one late round at a time, until a quorum has answered it or no longer can. Driver only, except for
 /// round_trip().

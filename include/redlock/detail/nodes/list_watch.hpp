@@ -25,7 +25,7 @@
 #include "redlock/detail/protocol/errors.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// An announcement outlasts every lease that we asked the node for. It follows the request that would outlast
 /// the previous one, in the same write, so a client that takes no locks announces nothing. Driver only.

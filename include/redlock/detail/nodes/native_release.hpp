@@ -8,7 +8,7 @@
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/protocol/command.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// A server's version says that it has the command, but not that our user or a proxy allows it. So each
 /// connection's first simple release is the script, and the command follows as a trial that finds nothing to

@@ -38,7 +38,7 @@
 #include "redlock/detail/protocol/info.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Sends requests to one node, in order and up to a limit, and repeats those that are safe to repeat. Driver
 /// only.

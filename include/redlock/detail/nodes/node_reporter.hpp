@@ -24,7 +24,7 @@
 #include "redlock/detail/protocol/reply.hpp"
 #include "redlock/events.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Reports each change of a node once. Exists only if there is an observer. Driver only.
 class NodeReporter {

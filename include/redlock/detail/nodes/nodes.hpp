@@ -30,7 +30,7 @@
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Driver only.
 class Nodes final : private NodeOwner {

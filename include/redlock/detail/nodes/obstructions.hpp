@@ -14,7 +14,7 @@
 #include "redlock/detail/base/hash.hpp"
 #include "redlock/detail/protocol/claim.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Says who has denied an attempt for which resources.
 struct Obstruction {

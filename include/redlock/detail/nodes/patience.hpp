@@ -9,7 +9,7 @@
 
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Returns true if the user has chosen no timeout. A node_timeout that equals the default counts as not
 /// chosen, so a slightly larger one can shorten a round on far nodes.

@@ -20,7 +20,7 @@
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Returns the longest pause between two tries of an urgent release. Its key keeps the next holder off the
 /// node, so it must keep pace with that holder's watch (R64).

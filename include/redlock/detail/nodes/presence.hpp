@@ -12,7 +12,7 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Numbers a node's confirmations of keys. Once the node is *suspected* of having forgotten, those so far no
 /// longer count (R64).

@@ -10,7 +10,7 @@
 #include "redlock/detail/protocol/command.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 class RequestForms {
    public:

@@ -14,7 +14,7 @@
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// A number of requests, and their total size.
 struct Load {

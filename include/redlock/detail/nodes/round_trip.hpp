@@ -7,7 +7,7 @@
 
 #include "redlock/detail/base/time_point.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// A node's best recent round trip. It falls at once. It rises only after several slower round trips that
 /// follow one another, so a stall counts once, however many requests it delays.

@@ -10,7 +10,7 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/fwd.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// The leases that renew a token. The renewer's mutex guards it.
 struct Holders {

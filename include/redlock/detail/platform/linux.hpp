@@ -20,7 +20,7 @@
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/platform/descriptor.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail { namespace on_linux {
+namespace redlock { inline namespace v0_6 { namespace detail { namespace on_linux {
 
 /// If time_t has 32 bits, a time of more than 68 years comes out shorter.
 [[nodiscard]] inline timespec timespec_of(std::chrono::nanoseconds time) noexcept {

@@ -10,7 +10,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Suppresses SIGPIPE on this thread while it lives. On some systems the sigset functions are macros.
 class NoSigpipe {

@@ -16,7 +16,7 @@
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/fwd.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Returns the pieces of a key in the resource's hash slot, which its first '{…}' decides if it has one. No
 /// two names share a key.

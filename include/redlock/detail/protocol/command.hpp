@@ -24,7 +24,7 @@
 #include "redlock/detail/protocol/request_writer.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// One request, the same for every node.
 class Command {

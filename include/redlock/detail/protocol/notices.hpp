@@ -16,7 +16,7 @@
 #include "redlock/detail/protocol/claim.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// A waiter's number is a serial number below this, plus this times the head start in ms that it asks for.
 /// Releases 0.2 to 0.4 write only the serial number, and treat the numbers of others as text.

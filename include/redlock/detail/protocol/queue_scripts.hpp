@@ -6,7 +6,7 @@
 
 #include "redlock/detail/protocol/lua.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// KEYS: resources, then their queues. ARGV: "channel number", when the waiter began to wait, and the queue's
 /// ttl, and the modes if it reads any. Returns 0 if all resources are free for it, so the waiter should try

@@ -14,7 +14,7 @@
 #include "redlock/detail/protocol/command.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Stands for the time since which a call has waited, if it is in no queue. Every waiting writer is earlier.
 inline constexpr std::int64_t never_waited = fencing_token_max;

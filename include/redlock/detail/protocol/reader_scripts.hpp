@@ -17,7 +17,7 @@
 #include "redlock/detail/protocol/fast_paths.hpp"
 #include "redlock/detail/protocol/lua.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 namespace lua {
 

@@ -22,7 +22,7 @@
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Like std::span<const T>, which does not allow an incomplete T. libc++ 18 insists on that.
 template <class T>

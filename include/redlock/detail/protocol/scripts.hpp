@@ -8,7 +8,7 @@
 #include "redlock/detail/protocol/fast_paths.hpp"
 #include "redlock/detail/protocol/lua.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 // Unless noted, KEYS are the resources, followed (with fencing) by their counters in the same order, and
 // ARGV[1] is the token. Each script runs atomically on its node, for all its resources or for none.

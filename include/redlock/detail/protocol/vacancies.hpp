@@ -17,7 +17,7 @@
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Writes the start of an EVALSHA whose keys are the first `permits` of the pool, the counters of the
 /// `counted` ones and, `with_queue`, its queue.

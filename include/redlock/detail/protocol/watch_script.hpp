@@ -7,7 +7,7 @@
 #include "redlock/detail/protocol/lua.hpp"
 #include "redlock/detail/protocol/reader_scripts.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// KEYS: one resource, and its set if it is read. ARGV: token, mode. Returns 1 if the token holds it, and 0
 /// otherwise. It writes nothing, so it costs the node no fsync.

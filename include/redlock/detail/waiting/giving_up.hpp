@@ -15,7 +15,7 @@
 #include "redlock/detail/waiting/local_queues.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// There is one for each call that contends. It only reads the queue.
 class GivingUp {

@@ -16,7 +16,7 @@
 #include "redlock/detail/protocol/claim.hpp"
 #include "redlock/detail/waiting/local_queue.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// The mutex of LocalQueues guards it.
 class QueueTable {

@@ -17,7 +17,7 @@
 #include "redlock/detail/waiting/retry.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Where a waiter stands in its process. docs/internals/waiting.md has the picture.
 enum class Place : std::uint8_t {

@@ -28,7 +28,7 @@
 #include "redlock/detail/platform/descriptor.hpp"
 #include "redlock/detail/will/format.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 [[nodiscard]] inline std::string path_in_quotes(const std::filesystem::path& path) {
     return joined({"'", printable(path.native()), "'"});

@@ -16,7 +16,7 @@
 #include "redlock/detail/nodes/will_entry.hpp"
 #include "redlock/detail/will/format.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// A place is the number of a lock's first slot. Only the constructor allocates.
 class SlotTable {

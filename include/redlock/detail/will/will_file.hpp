@@ -24,7 +24,7 @@
 #include "redlock/detail/will/report.hpp"
 #include "redlock/detail/will/slot_table.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// A file in memory gets each change at once. One on a disk gets it from save(), or else from the *keeper*.
 /// That thread starts with the first save(), and also replaces a file that is gone.

@@ -13,7 +13,7 @@
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/hiredis/discovery/master.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Collects the answers of a node's seeds, one query after another.
 ///

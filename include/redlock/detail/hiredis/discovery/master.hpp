@@ -15,7 +15,7 @@
 #include "redlock/detail/base/uri.hpp"
 #include "redlock/detail/hiredis/system.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 using Members = std::vector<std::uint64_t>;  ///< see members_of()
 

@@ -14,7 +14,7 @@
 #include "redlock/detail/hiredis/route.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Tries each address once (R59). Those that have failed before come last, in rotation, so that one that
 /// uses up the whole time cannot hide the others.

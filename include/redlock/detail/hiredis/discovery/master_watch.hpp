@@ -15,7 +15,7 @@
 #include "redlock/detail/hiredis/system.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 enum class MasterState : std::uint8_t {
     unknown,  ///< no query has just ended

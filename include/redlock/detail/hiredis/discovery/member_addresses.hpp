@@ -13,7 +13,7 @@
 #include "redlock/detail/hiredis/wire.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Returns nothing unless the text can be a host, and the port is one. The host may be empty.
 [[nodiscard]] inline std::optional<HostPort> checked_address(std::string_view host, std::uint64_t port) {

@@ -22,7 +22,7 @@
 #include "redlock/detail/protocol/errors.hpp"
 #include "redlock/endpoint.hpp"
 
-namespace redlock { inline namespace v0_5 { namespace detail {
+namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// One exchange with one seed, on an open connection.
 class SeedQuestion {
