@@ -162,7 +162,7 @@ class BasicLock {
     /// gets a new fencing token. Takes one round trip, rarely two, and blocks as extend() does. It may block
     /// twice as long if it has to wait for an extension or a node is unavailable. Does nothing if the lock is
     /// already shared.
-    /// - errc::lost: the lock was already lost, or is lost now because no quorum confirmed the change.
+    /// - errc::lost: the lock was already lost, a quorum no longer has it, or no quorum confirmed the change.
     /// - errc::unknown: an extension was in progress the whole time. You still hold the exclusive lock.
     /// - errc::unreachable: too many nodes are down or in quarantine. You still hold the exclusive lock.
     /// - errc::invalid_argument: the lock is a permit.
@@ -198,7 +198,8 @@ class BasicLock {
     ///
     /// If other readers of this Redlock share the lease, the adopter needs an ownership token of its own.
     /// Getting it takes two round trips, each of which may block as long as extend(). If that fails, or a
-    /// share() is in progress, the result is empty and this Lock keeps the lock.
+    /// share() is in progress, the result is empty. This Lock then keeps the lock, unless a quorum no longer
+    /// has it.
     Handoff detach();
 
     /// Returns each node's vote on the acquisition, including late votes. Blocks briefly if another thread is

@@ -226,6 +226,17 @@ TEST_F(Readers, R46_a_share_that_is_not_confirmed_loses_the_lock) {
     EXPECT_TRUE(is_clean(cluster));
 }
 
+TEST_F(Readers, R11_a_share_loses_the_lock_if_one_node_is_down_and_the_others_have_lost_the_key) {
+    auto writer = a.try_lock("name", 1h).value();
+    ASSERT_TRUE(lasts("name", 1s, 1h));
+    const std::stop_token lost = writer.lost();
+    on_all({"FLUSHALL"});
+    cluster[2].kill();
+    EXPECT_EQ(writer.share().error(), errc::lost);
+    EXPECT_FALSE(writer.owns_lock());
+    EXPECT_TRUE(eventually(patience, [&] { return lost.stop_requested(); }));
+}
+
 TEST_F(Readers, R46_a_local_writer_waits_for_the_readers_that_a_share_lets_in) {
     Options options = counting_waits();
     options.fencing = false;  // so that the fencing tokens do not limit the passes

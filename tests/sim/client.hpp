@@ -569,7 +569,7 @@ class SimClient final {
         note("extended ", lease->token.str().substr(0, 6), " to ", ttl, ": ",
              result ? "yes" : to_string(result.error().code()));
         check_bound("extend", began, connected_timeout() + delayed() - delayed_before);
-        if (result) history_.extended(*lease, began_true);
+        result ? history_.extended(*lease, began_true) : check_denial(*lease, result.error());
         const bool is_alone = !lease->renewal && !plan_.awaits;
         if (!result && is_alone && true_time(lease->valid_until()) > end_before)
             history_.report(Property::exclusion,
@@ -594,7 +594,7 @@ class SimClient final {
         note("shared ", lease->token.str().substr(0, 6), ": ",
              result ? "yes" : to_string(result.error().code()));
         check_bound("share", began, connected_timeout() + plan_.patience() + delayed() - delayed_before);
-        if (result) history_.shared(*lease, began_true);
+        result ? history_.shared(*lease, began_true) : check_denial(*lease, result.error());
         co_return result.has_value();
     }
 
@@ -633,6 +633,15 @@ class SimClient final {
             history_.report(Property::no_secrets,
                             "a message reveals a password or user name: " + std::string{text});
         }
+    }
+
+    void check_denial(const SimLease& lease, const Failure& failure) {
+        const auto says_no = [](const NodeReport& node) {
+            return node.vote == Vote::denied || node.vote == Vote::absent;
+        };
+        if (detail::count_if(failure.nodes(), says_no) < detail::quorum_of(plan_.node_count)) return;
+        if (failure != errc::lost || lease.remaining(engine_.now()).count() > 0)
+            history_.report(Property::loss_reported, "a quorum has said no, but the lock is not lost");
     }
 
     /// The bound of a call that finds no connections and waits for them first.

@@ -63,7 +63,11 @@ class History {
     /// Call after every step of a client, because extensions move the end of a tenure.
     void look_at(std::uint32_t client) {
         for (Tenure& tenure : tenures_) {
-            if (tenure.client != client || tenure.lease->state() != detail::LeaseState::held) continue;
+            if (tenure.client != client) continue;
+            if (tenure.lease->state() != detail::LeaseState::held) {
+                check_readers_know(*tenure.lease);
+                continue;
+            }
             const auto until = tenure.lease->valid_until();
             if (until == tenure.known_until) continue;
             const bool is_longer = (until - tenure.known_until).count() > 0;
@@ -163,6 +167,14 @@ class History {
                                   " was confirmed after token " + std::to_string(other.fence) +
                                   " was issued");
             }
+        }
+    }
+
+    void check_readers_know(const SimLease& ended) {
+        if (!ended.was_revoked()) return;
+        for (const Tenure& other : tenures_) {
+            if (other.lease->keys == ended.keys && other.is_valid())
+                report(Property::loss_reported, "a reader still holds a token that another has found gone");
         }
     }
 

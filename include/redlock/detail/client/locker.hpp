@@ -130,6 +130,10 @@ class Locker : public EngineEvents, public LeaseEvents {
         renewer_.repair_at(keys, when);
     }
 
+    void on_revoked(const Lease& lease) final {
+        renewer_.on_revoked(*lease.keys);
+        queues_.on_lease_cut_short(lease);
+    }
     void on_lease_cut_short(Lease& lease) final {
         renewer_.on_lease_cut_short(lease);
         queues_.on_lease_cut_short(lease);

@@ -19,6 +19,7 @@
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/scope_exit.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/deferred_round.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
@@ -174,16 +175,31 @@ class Algorithm {
             if (verdict == Verdict::success) {
                 lease->keys->confirm_raise(round->raise_to);
                 round->extended = lease;
-            } else if (round->tally.denied() >= round->tally.quorum()) {
-                lease->note_failure(std::make_shared<const Failure>(failure_of(errc::lost, *lease, *round)));
-                lease->revoke();
-                events_.on_lease_cut_short(*lease);
-                check_lost(*lease);
+            } else if (round->tally.is_denied()) {
+                static_cast<void>(revoke(*lease, *round));
             }
         }
+        if (lease->was_revoked()) check_lost(*lease);
         guard.was_sent = true;
         lease->end_change();
         co_return verdict == Verdict::success;
+    }
+
+    /// Call it if a quorum has said no. That ends the lease, and those of all readers with its token (R11,
+    /// R48).
+    Failure revoke(Lease& lease, const Round& round) {
+        std::shared_ptr<const Failure> failure;
+        const ScopeExit even_without_memory{[&] {
+            lease.revoke(failure);
+            events_.on_revoked(lease);
+        }};
+        failure = std::make_shared<const Failure>(failure_of(errc::lost, lease, round));
+        return *failure;
+    }
+
+    void check_lost(Lease& lease) const {
+        const TimePoint now = scheduler_.now();
+        if (lease.expire_if_due(now) && reporter_) reporter_->on_lost(lease, now);
     }
 
     /// Returns the result of an extension that did not begin.
@@ -451,19 +467,10 @@ class Algorithm {
             events_.on_lease_confirmed(lease);
             return {};
         }
-        if (round->tally.denied() >= round->tally.quorum()) {
-            lease->revoke();
-            events_.on_lease_cut_short(*lease);
-            return failure_of(errc::lost, *lease, *round);
-        }
+        if (round->tally.is_denied()) return revoke(*lease, *round);
         if (lease->state() == LeaseState::released)
             return failure_of(errc::lost, *lease, *round, " was released during the extension");
         return failure_of(verdict == Verdict::cancelled ? errc::cancelled : errc::unknown, *lease, *round);
-    }
-
-    void check_lost(Lease& lease) const {
-        const TimePoint now = scheduler_.now();
-        if (lease.expire_if_due(now) && reporter_) reporter_->on_lost(lease, now);
     }
 
     [[nodiscard]] Failure failure_of(errc reason, const Lease& lease, const Round& round,

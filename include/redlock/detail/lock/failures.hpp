@@ -107,8 +107,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// Reports a failed adoption or release. The code is errc::lost if a quorum said no.
 [[nodiscard]] inline Failure unconfirmed(const Claim& claim, const Tally& tally,
                                          std::vector<NodeReport> nodes) {
-    const bool is_lost = tally.denied() >= tally.quorum();
-    return Failure{is_lost ? errc::lost : errc::unknown, describe(claim), std::move(nodes)};
+    return Failure{tally.is_denied() ? errc::lost : errc::unknown, describe(claim), std::move(nodes)};
 }
 
 /// Reports a call on a lease that was already released.

@@ -146,7 +146,7 @@ class Lease : public RenewalState {
 
     [[nodiscard]] LeaseState state() const {
         const std::lock_guard lock{mutex_};
-        return state_;
+        return current_state();
     }
 
     [[nodiscard]] TimePoint valid_until() const {
@@ -165,7 +165,8 @@ class Lease : public RenewalState {
     /// Returns the validity that is left. Zero or less means that the lease has expired or is not held.
     [[nodiscard]] std::chrono::nanoseconds remaining(TimePoint now) const {
         const std::lock_guard lock{mutex_};
-        return state_ == LeaseState::held ? time_until(valid_until_, now) : std::chrono::nanoseconds{0};
+        return current_state() == LeaseState::held ? time_until(valid_until_, now)
+                                                   : std::chrono::nanoseconds{0};
     }
 
     /// Returns the ttl for a renewal at `when`, capped so that the validity ends by the limit. Returns
@@ -287,6 +288,11 @@ class Lease : public RenewalState {
         changes_.abandon();
     }
 
+    [[nodiscard]] bool is_changing() const {
+        const std::lock_guard lock{mutex_};
+        return !changes_.is_free();
+    }
+
     [[nodiscard]] ChangeQueue& changes() noexcept { return changes_; }
 
     // ---- ending the lease --------------------------------------------------------------------------
@@ -353,7 +359,7 @@ class Lease : public RenewalState {
     /// fencing token in the counter prevents that.
     std::optional<LeaseState> begin_hand_over(TimePoint now) {
         const std::lock_guard lock{mutex_};
-        if (state_ == LeaseState::held && was_shortened_ && fences.empty()) return std::nullopt;
+        if (current_state() == LeaseState::held && was_shortened_ && fences.empty()) return std::nullopt;
         if (state_ == LeaseState::held && share_ == Share::pending) return std::nullopt;
         return end_holding(now);
     }
@@ -375,18 +381,24 @@ class Lease : public RenewalState {
     /// The renewer triggers lost() if it watches the lease.
     bool expire_if_due(TimePoint now) {
         const std::lock_guard lock{mutex_};
-        if (state_ == LeaseState::held && has_passed(valid_until_, now)) leave_held(LeaseState::lost);
+        if (state_ == LeaseState::held && !is_valid(now)) leave_held(LeaseState::lost);
         return state_ == LeaseState::lost;
     }
 
-    /// Marks the lease as lost, because a quorum no longer has it. The renewer triggers lost().
-    void revoke() {
+    /// Ends all leases of the token, because a quorum no longer has it. The renewer triggers lost(). Driver
+    /// only.
+    void revoke(const std::shared_ptr<const Failure>& failure) {
         const std::lock_guard lock{mutex_};
+        failure_ = failure;
+        if (group && !group->is_revoked) {
+            group->revocation = failure;
+            group->is_revoked = true;
+        }
         if (state_ == LeaseState::held) revoke_held();
     }
     [[nodiscard]] bool was_revoked() const {
         const std::lock_guard lock{mutex_};
-        return was_revoked_;
+        return is_revoked();
     }
 
     /// Notes why an extension has failed. A round that the end of the validity cut short says less than an
@@ -399,7 +411,7 @@ class Lease : public RenewalState {
     /// Returns why the last extension has failed, or null if it has not.
     [[nodiscard]] std::shared_ptr<const Failure> failure() const {
         const std::lock_guard lock{mutex_};
-        return failure_;
+        return last_failure();
     }
 
     /// Calls `report(was_revoked, valid_until, failure)`, only the first time. It holds the mutex meanwhile,
@@ -407,7 +419,7 @@ class Lease : public RenewalState {
     template <class Report>
     void report_loss_once(const Report& report) {
         const std::lock_guard lock{mutex_};
-        if (!std::exchange(is_loss_reported_, true)) report(was_revoked_, valid_until_, failure_.get());
+        if (!std::exchange(is_loss_reported_, true)) report(is_revoked(), valid_until_, last_failure().get());
     }
 
     /// Returns the source of lost(). It has no stop state until someone asks for the token.
@@ -421,7 +433,7 @@ class Lease : public RenewalState {
         const std::lock_guard lock{mutex_};
         if (!lost_.stop_possible()) {
             lost_ = std::stop_source{};
-            if (state_ == LeaseState::lost) lost_.request_stop();
+            if (current_state() == LeaseState::lost) lost_.request_stop();
         }
         return lost_.get_token();
     }
@@ -434,13 +446,24 @@ class Lease : public RenewalState {
     // These functions need the mutex.
     [[nodiscard]] bool is_valid(TimePoint now) const {
         REDLOCK_ASSERT(is_locked(mutex_));
-        return state_ == LeaseState::held && !has_passed(valid_until_, now);
+        return current_state() == LeaseState::held && !has_passed(valid_until_, now);
+    }
+
+    [[nodiscard]] bool is_revoked() const noexcept {
+        return was_revoked_ || (state_ == LeaseState::held && group && group->is_revoked);
+    }
+    [[nodiscard]] LeaseState current_state() const noexcept {
+        return state_ == LeaseState::held && is_revoked() ? LeaseState::lost : state_;
+    }
+    [[nodiscard]] const std::shared_ptr<const Failure>& last_failure() const noexcept {
+        return group && is_revoked() ? group->revocation : failure_;
     }
 
     void leave_held(LeaseState state) noexcept {
         REDLOCK_ASSERT(is_locked(mutex_));
         REDLOCK_ASSERT(state == LeaseState::released ||
                        (state == LeaseState::lost && state_ == LeaseState::held));
+        was_revoked_ = is_revoked();
         held_mark.reset();
         state_ = state;
     }
@@ -448,7 +471,6 @@ class Lease : public RenewalState {
     void revoke_held() noexcept {
         leave_held(LeaseState::lost);
         was_revoked_ = true;
-        if (group) group->is_revoked = true;
     }
 
     [[nodiscard]] std::optional<std::chrono::milliseconds> useful_renewal_ttl(TimePoint when,
@@ -474,7 +496,7 @@ class Lease : public RenewalState {
 
     LeaseState end_holding(TimePoint now) {
         const bool is_over = has_passed(valid_until_, now);
-        const LeaseState before = state_;
+        const LeaseState before = current_state();
         if (group && !has_token_ && before != LeaseState::released) has_token_ = group->leave();
         if (keys && before != LeaseState::released) keys->will.erase();  // else it may be the next holder's
         leave_held(LeaseState::released);

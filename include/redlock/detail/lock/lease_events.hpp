@@ -19,7 +19,9 @@ struct LeaseEvents {
     /// A quorum has confirmed an extension or a share(). Driver only.
     virtual void on_lease_confirmed(const LeasePtr& /*lease*/) noexcept {}
 
-    /// An extension has shortened the lease, or found it revoked; or a share() has ended.
+    /// A quorum no longer has the lease's token. Driver only.
+    virtual void on_revoked(const Lease& /*lease*/) {}
+    /// An extension has shortened the lease, or a share() has ended.
     virtual void on_lease_cut_short(Lease& /*lease*/) {}
     /// The lease was handed over, or its release was submitted. Later requests follow that release.
     virtual void on_lease_ended(const Lease& /*lease*/) noexcept {}

@@ -4,10 +4,12 @@
 
 #include <atomic>
 #include <cstdint>
+#include <memory>
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
+#include "redlock/fwd.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
@@ -20,7 +22,8 @@ class ReaderGroup final : public Counted {
 
     const TimePoint valid_until;          ///< as the acquire gave it; the nodes never end the token earlier
     std::atomic<bool> is_revoked{false};  ///< a holder has found that a quorum lacks the token
-    TimePoint extended_until = valid_until;  ///< the latest validity of any holder; driver only
+    std::shared_ptr<const Failure> revocation;  ///< set before is_revoked, and then constant
+    TimePoint extended_until = valid_until;     ///< the latest validity of any holder; driver only
 
     /// Returns false if the last holder has left.
     [[nodiscard]] bool join() noexcept {

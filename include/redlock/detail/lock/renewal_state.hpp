@@ -33,8 +33,7 @@ struct RenewalState : Timer {
     std::vector<Margin> margins;              ///< those that have not fired
     Lease* previous = nullptr;                ///< see Holders
     Lease* next = nullptr;
-    bool has_followed_revocation = false;  ///< another holder has found the token gone
-    bool is_late = false;                  ///< the observer was notified that the renewal is late
+    bool is_late = false;  ///< the observer was notified that the renewal is late
 };
 
 }}}  // namespace redlock::detail

@@ -74,8 +74,17 @@ class Renewer {
         Lock lock{mutex_};
         if (!leases_.has(lease)) return;
         plan_renewal(lease, scheduler_.now());
-        // A renewal in progress first tells the other holders its result.
-        if (lease.renewal && !lease.keys->holders.is_renewing) share_revocation(lease);
+        wake(lock);
+    }
+
+    /// Makes all leases of the token due, so that their lost() fires.
+    void on_revoked(const KeyRecords& keys) {
+        Lock lock{mutex_};
+        const Holders& holders = keys.holders;
+        if (holders.leases.empty() && holders.unrenewed.empty()) return;
+        for (Lease* each : {holders.leases.first(), holders.unrenewed.first()}) {
+            for (; each != nullptr; each = each->next) reschedule(*each);
+        }
         wake(lock);
     }
 
@@ -180,7 +189,8 @@ class Renewer {
         lease->deadline = lease->valid_until();
         leases_.add(lease);
         const TimePoint now = scheduler_.now();
-        if (lease->renewal) lease->keys->holders.leases.push_back(*lease);
+        Holders& holders = lease->keys->holders;
+        (lease->renewal ? holders.leases : holders.unrenewed).push_back(*lease);
         if (repairs_token(*lease)) {
             // Under contention, a lock is often granted by a bare quorum. Its keys must reach the other nodes
             // before the first renewal (R12). A lock that is released sooner than this sends nothing.
@@ -204,20 +214,10 @@ class Renewer {
             } else if (--tokens_ == 0) {
                 watch_at_.reset();
             }
+        } else {
+            lease.keys->holders.unrenewed.remove(lease);
         }
         leases_.remove(lease);
-    }
-
-    /// If a quorum lacks the token, all its holders have lost it.
-    void share_revocation(const Lease& finder) {
-        if (!finder.was_revoked()) return;
-        for (Lease* other = finder.keys->holders.leases.first(); other != nullptr; other = other->next) {
-            if (other->state() != LeaseState::held) continue;
-            other->has_followed_revocation = true;
-            other->note_failure(finder.failure());
-            other->revoke();
-            reschedule(*other);
-        }
     }
 
     // ---- what happens when a lease is due ----------------------------------------------------------
@@ -249,8 +249,8 @@ class Renewer {
         const std::vector<Margin> margins = std::exchange(lease->margins, {});
         unlocked(lock, [&] {
             lease->expire_if_due(now);
-            // The extension that finds a lease revoked reports the loss itself, after its own event.
-            const bool is_reported = lease->was_revoked() && !lease->has_followed_revocation;
+            // A change in progress reports a revocation itself, after its own event.
+            const bool is_reported = lease->was_revoked() && lease->is_changing();
             if (reporter_ && !is_reported) reporter_->on_lost(*lease, now);
             events_.on_must_stop(lease->lost_source());
             for (const Margin& margin : margins) events_.on_must_stop(margin.source);
@@ -308,7 +308,6 @@ class Renewer {
             const bool is_served = each == &lease || failure || each->remaining(now) > due_validity(*each);
             is_served ? plan_renewal(*each, now, earlier) : reschedule(*each);
         }
-        share_revocation(lease);
         --tasks_;
         wake(lock);
     }

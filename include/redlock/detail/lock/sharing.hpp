@@ -69,6 +69,7 @@ class Sharing {
         if (unsent) {
             guard.was_sent = true;
             lease->end_change();
+            if (lease->was_revoked()) algorithm_.check_lost(*lease);
             co_return *std::move(unsent);
         }
         RoundPtr round = rounds_.share(*lease);
@@ -84,6 +85,8 @@ class Sharing {
                            scheduler_.nodes().reports(round->ballots)};
         };
         if (verdict != Verdict::success) lease->note_failure(std::make_shared<const Failure>(failure()));
+        if (verdict != Verdict::success && lease->remaining(scheduler_.now()).count() > 0)
+            static_cast<void>(algorithm_.revoke(*lease, *round));
         guard.was_sent = true;
         rounds_.note_fences(fences);
         const bool is_shared =
@@ -95,7 +98,7 @@ class Sharing {
             events_.on_lease_confirmed(lease);
             co_return Result<void>{};
         }
-        if (lease->expire_if_due(scheduler_.now()) && reporter_) reporter_->on_lost(*lease, scheduler_.now());
+        algorithm_.check_lost(*lease);
         co_return failure();
     }
 
@@ -108,11 +111,16 @@ class Sharing {
         }
         Token own = rounds_.fresh_token();
         const RoundPtr round = rounds_.copy(*lease, own);
-        Verdict verdict = co_await scheduler_.verdict_of(round, nullptr);
-        if (verdict == Verdict::success) {  // the copy must not bring back a lock that was lost
+        const Verdict copied = co_await scheduler_.verdict_of(round, nullptr);
+        Verdict verdict = copied;
+        // A copy must not bring back a lock that was lost, and a no to it may mean that a writer has the
+        // lock.
+        if (copied == Verdict::success || round->tally.denied() > 0) {
             const RoundPtr check = rounds_.confirm(*lease);
-            verdict = co_await scheduler_.verdict_of(check, nullptr);
-            if (check->tally.denied() >= check->tally.quorum()) lease->revoke();
+            const Verdict confirmed = co_await scheduler_.verdict_of(check, nullptr);
+            if (confirmed == Verdict::success) lease->keys->confirm_raise(check->raise_to);
+            if (confirmed != Verdict::success) verdict = confirmed;
+            if (check->tally.is_denied()) static_cast<void>(algorithm_.revoke(*lease, *check));
         }
         const TimePoint now = scheduler_.now();
         const LeaseState before = verdict == Verdict::success || lease->was_revoked()
@@ -137,8 +145,8 @@ class Sharing {
     /// Makes sure that a quorum can be asked, because a share that only some nodes run costs the lease.
     /// Returns the result of the call if it must not be sent.
     ///
-    /// If some nodes are out, one more fault may leave too few. So a quorum of the others must first confirm
-    /// the lease, by `deadline`. That also completes a pending raise.
+    /// If some nodes are out or lack the keys, one more fault may leave too few. So a quorum of the others
+    /// must first confirm the lease, by `deadline`. That also completes a pending raise.
     Task<std::optional<Result<void>>> prepare(LeasePtr lease, TimePoint deadline) {
         const TimePoint began = scheduler_.now();
         // The second read finds the end of a connection behind its unread replies (R57).
@@ -147,26 +155,28 @@ class Sharing {
         co_await scheduler_.connections_until(began + scheduler_.options().connect_timeout, nullptr);
         const RoundPtr round = rounds_.confirm(*lease);
         round->deadline = first_of(round->deadline, deadline + (scheduler_.now() - began));
-        exclude_non_voters(*lease, *round);
-        if (round->tally.pending() == scheduler_.size() && round->raise_to == 0) co_return std::nullopt;
+        exclude_non_voters(*round);
+        bool is_sure = round->tally.pending() == scheduler_.size() && round->raise_to == 0;
+        for (std::size_t i = 0; i < scheduler_.size(); ++i)
+            is_sure = is_sure && !lease->keys->presence.has_said_no(i);
+        if (is_sure) co_return std::nullopt;
         if (round->tally.may_reach_quorum()) {
             const Verdict verdict = co_await scheduler_.verdict_of(round, nullptr);
             if (verdict == Verdict::success) {
                 lease->keys->confirm_raise(round->raise_to);
                 co_return std::nullopt;
             }
+            if (round->tally.is_denied()) co_return Result<void>{algorithm_.revoke(*lease, *round)};
         }
         co_return Result<void>{Failure{errc::unreachable,
                                        joined({describe(*lease->claim), " was not shared, and still writes"}),
                                        scheduler_.nodes().reports(round->ballots)}};
     }
 
-    /// Votes for each node that would not say yes to a share.
-    void exclude_non_voters(const Lease& lease, Round& round) const {
+    /// Votes for each node that is down, hung or in quarantine. Only a node itself can say no.
+    void exclude_non_voters(Round& round) const {
         for (std::size_t i = 0; i < scheduler_.size(); ++i) {
             Ballot ballot = scheduler_.nodes()[i].expected_vote();
-            if (ballot.vote == Vote::pending && lease.keys->presence.has_said_no(i))
-                ballot.vote = Vote::absent;
             if (ballot.vote == Vote::pending) continue;
             round.set_vote(i, ballot.vote);
             round.ballots[i] = std::move(ballot);

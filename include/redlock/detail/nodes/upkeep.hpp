@@ -14,7 +14,8 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// The leases that renew a token. The renewer's mutex guards it.
 struct Holders {
-    List<Lease> leases;  ///< the first one repairs the token
+    List<Lease> leases;     ///< the first one repairs the token
+    List<Lease> unrenewed;  ///< those that the renewer only watches
     std::optional<TimePoint> repair_at;
     bool is_renewing = false;
 };

@@ -65,6 +65,8 @@ class Tally {
     }
 
     [[nodiscard]] constexpr bool has_quorum() const noexcept { return granted_ >= quorum_; }
+    /// Returns true if a quorum has said no.
+    [[nodiscard]] constexpr bool is_denied() const noexcept { return denied_ >= quorum_; }
     [[nodiscard]] constexpr bool may_reach_quorum() const noexcept { return granted_ + pending_ >= quorum_; }
 
     /// Returns true if a quorum has not said no yet, but still can.

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+// R11, R48: whichever call hears a quorum's no, the lock is lost, for all readers that share its token.
+#include <gtest/gtest.h>
+
+#include <cstddef>
+#include <optional>
+#include <stop_token>
+#include <string>
+
+#include "support/eventually.hpp"
+#include "unit/scripted_world.hpp"
+
+namespace redlock::test {
+namespace {
+
+TEST(Revocation, R11_a_share_loses_the_lock_if_one_node_is_down_and_a_quorum_says_no) {
+    auto [world, locks, lock] = Holding{3};
+    const std::stop_token lost = lock->lost();
+    world.let_arrive();
+    world.refuse(2);
+    world.erase(0, "name");
+    world.erase(1, "name");
+    EXPECT_EQ(lock->share().error(), errc::lost);
+    EXPECT_FALSE(lock->owns_lock());
+    EXPECT_TRUE(eventually(patience, [&lost] { return lost.stop_requested(); }));
+}
+
+TEST(Revocation, R11_a_share_loses_the_lock_if_one_node_of_its_bare_quorum_says_no) {
+    World world{3};
+    auto locks = connected_to(world);
+    world.put(0, "name", "another");
+    auto lock = locks.try_lock("name", 10s).value();
+    world.erase(1, "name");
+    EXPECT_EQ(lock.share().error(), errc::lost);
+    EXPECT_FALSE(lock.owns_lock());
+}
+
+TEST(Revocation, R11_a_share_keeps_the_lock_if_the_nodes_only_refuse) {
+    auto [world, locks, lock] = Holding{3};
+    const auto refuse = [](const Request& /*any*/) { return ModelReply::error("MISCONF the disk is full"); };
+    world[0]->says = world[1]->says = refuse;
+    ASSERT_EQ(lock->extend(10s).error(), errc::unknown);
+    EXPECT_EQ(lock->share().error(), errc::unreachable);
+    EXPECT_TRUE(lock->owns_lock());
+    world[0]->says = world[1]->says = nullptr;
+    EXPECT_TRUE(lock->share());
+}
+
+// Four readers of one Redlock, with one token. Only `watched` and `renewed` have a timer.
+struct RevokedReaders : testing::Test {
+    void SetUp() override {
+        ASSERT_EQ(renewed.token(), finder.token());
+        world.let_arrive();
+    }
+
+    void expect_all_to_know() {
+        for (const ScriptedLock* each : {&finder, &plain, &watched, &renewed})
+            EXPECT_FALSE(each->owns_lock());
+        EXPECT_TRUE(plain.lost().stop_requested());
+        EXPECT_TRUE(eventually(
+            patience, [&] { return watched_lost.stop_requested() && renewed_lost.stop_requested(); }));
+        world.forget_handed();
+        const std::string message = plain.extend(10s).error().message();
+        EXPECT_NE(message.find("a quorum of the nodes no longer has"), std::string::npos) << message;
+        EXPECT_TRUE(world.handed().empty());
+    }
+
+    [[nodiscard]] ScriptedLock read(bool renew = false) {
+        return locks.lock(shared("name"), {.ttl = 10s, .renew = renew}).value();
+    }
+
+    World world{3};
+    ScriptedRedlock locks = connected_to(world);
+    ScriptedLock finder = read();
+    ScriptedLock plain = read();
+    ScriptedLock watched = read();
+    ScriptedLock renewed = read(/*renew=*/true);
+    std::stop_token watched_lost = watched.lost();
+    std::stop_token renewed_lost = renewed.lost();
+};
+
+TEST_F(RevokedReaders, R48_all_learn_what_an_extension_has_found) {
+    for (std::size_t i = 0; i < 2; ++i) world.erase(i, "name");
+    ASSERT_EQ(finder.extend(10s).error(), errc::lost);
+    expect_all_to_know();
+}
+
+TEST_F(RevokedReaders, R48_all_learn_what_a_hand_over_has_found) {
+    for (std::size_t i = 0; i < 2; ++i) world.erase(i, "name");
+    ASSERT_FALSE(finder.detach());
+    expect_all_to_know();
+}
+
+TEST_F(RevokedReaders, R48_all_learn_from_a_hand_over_that_a_writer_has_the_lock) {
+    for (std::size_t i = 0; i < 2; ++i) world.put(i, "name", "a writer");
+    ASSERT_FALSE(finder.detach());
+    expect_all_to_know();
+}
+
+TEST_F(RevokedReaders, R48_none_loses_the_lock_if_a_minority_says_no_to_a_hand_over) {
+    world.put(0, "name", "a writer");
+    world.refuse(1);
+    EXPECT_FALSE(finder.detach());
+    for (const ScriptedLock* each : {&finder, &plain, &watched, &renewed}) EXPECT_TRUE(each->owns_lock());
+}
+
+}  // namespace
+}  // namespace redlock::test
