@@ -102,8 +102,8 @@ class Flight : public testing::Test {
         std::make_unique<hiredis::Transport>(Endpoints{cluster.uris()}.list(), generous()),
         core::clock_of(LeaseClock{}), generous()};
     Engine engine{context, events};
-    core::RoundFactory rounds{context, engine.deadlines()};
     core::LeaseEvents lease_events;
+    core::RoundFactory rounds{context, engine.deadlines(), lease_events};
     Algorithm algorithm{engine, rounds, lease_events, nullptr};
 };
 

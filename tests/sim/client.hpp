@@ -92,7 +92,7 @@ class SimClient final {
     [[nodiscard]] bool has_progressed() const noexcept { return has_progressed_; }
 
     [[nodiscard]] bool holds(const std::string& token) const {
-        return kept_ && kept_->token.str() == token && kept_->state() == detail::LeaseState::held;
+        return kept_ && kept_->grant->token.str() == token && kept_->state() == detail::LeaseState::held;
     }
     /// Returns why a key with this token may be left behind.
     [[nodiscard]] std::optional<Excuse> excuse_for(const std::string& token) const {
@@ -338,7 +338,7 @@ class SimClient final {
             const SimLeasePtr lease = co_await acquire(std::move(claim), how, {});
             co_await engine_.sleep_until(engine_.now() + plan_.options.node_timeout, nullptr);
             if (!lease || is_over_) continue;
-            unserved_by_ = first_without(network_.nodes(), plan_.wiring, name, lease->token.str());
+            unserved_by_ = first_without(network_.nodes(), plan_.wiring, name, lease->grant->token.str());
             co_await release(lease);
             co_await engine_.sleep_until(engine_.now() + bound / 32, nullptr);
         }
@@ -422,7 +422,7 @@ class SimClient final {
     Task<bool> hold_on(SimLeasePtr lease, LockOptions how, Random& random) {
         if (how.at_least.count() > 0) {
             lease->keep_until = lease->acquired_at + how.at_least;
-            abandoned_.push_back(lease->token.str());
+            abandoned_.push_back(lease->grant->token.str());
         }
         if (how.renew) {
             lease->renewal = {how.ttl, lease->acquired_at + how.renew_limit};
@@ -449,9 +449,9 @@ class SimClient final {
         if (is_over_) co_return false;
         if (plan_.hands_over && random.chance(80)) co_return co_await hand_over(lease, random);
         if (ending < 9) co_return co_await release(lease);
-        note("abandons ", lease->token.str().substr(0, 6));
+        note("abandons ", lease->grant->token.str().substr(0, 6));
         locker_.renewer().forget(*lease);
-        abandoned_.push_back(lease->token.str());
+        abandoned_.push_back(lease->grant->token.str());
         co_return true;
     }
 
@@ -496,8 +496,8 @@ class SimClient final {
             co_return nullptr;
         }
         const SimLeasePtr& lease = *result;
-        note("has ", lease->token.str().substr(0, 6), " for ", lease->remaining(engine_.now()),
-             ", fencing token ", lease->fences.empty() ? 0 : lease->fences.front());
+        note("has ", lease->grant->token.str().substr(0, 6), " for ", lease->remaining(engine_.now()),
+             ", fencing token ", lease->grant->fences.empty() ? 0 : lease->grant->fences.front());
         if ((lease->remaining(engine_.now()) + (delayed() - delayed_before)).count() <= 0) {
             history_.report(Property::loss_reported, "a call returned a lock that had already expired");
         }
@@ -547,7 +547,8 @@ class SimClient final {
         }
         const SimLeasePtr& lease = *result;
         note("adopts ", token, " for ", lease->remaining(engine_.now()), ", fencing token ",
-             lease->fences.empty() ? 0 : lease->fences.front(), is_same_fence ? " as before" : "");
+             lease->grant->fences.empty() ? 0 : lease->grant->fences.front(),
+             is_same_fence ? " as before" : "");
         history_.adopted(index_, lease, time_, began_true, is_same_fence);
         co_return std::move(*result);
     }
@@ -566,7 +567,7 @@ class SimClient final {
         }
         if (is_over_ || !awaited) co_return false;
         const Result<void>& result = *awaited;
-        note("extended ", lease->token.str().substr(0, 6), " to ", ttl, ": ",
+        note("extended ", lease->grant->token.str().substr(0, 6), " to ", ttl, ": ",
              result ? "yes" : to_string(result.error().code()));
         check_bound("extend", began, connected_timeout() + delayed() - delayed_before);
         result ? history_.extended(*lease, began_true) : check_denial(*lease, result.error());
@@ -591,7 +592,7 @@ class SimClient final {
         const auto delayed_before = delayed();
         const Result<void> result = co_await locker_.share(lease, nullptr);
         if (is_over_) co_return false;
-        note("shared ", lease->token.str().substr(0, 6), ": ",
+        note("shared ", lease->grant->token.str().substr(0, 6), ": ",
              result ? "yes" : to_string(result.error().code()));
         check_bound("share", began, connected_timeout() + plan_.patience() + delayed() - delayed_before);
         result ? history_.shared(*lease, began_true) : check_denial(*lease, result.error());
@@ -612,7 +613,7 @@ class SimClient final {
         }
         if (is_over_ || !awaited) co_return false;
         const Result<void>& result = *awaited;
-        note("released ", lease->token.str().substr(0, 6), ": ",
+        note("released ", lease->grant->token.str().substr(0, 6), ": ",
              result ? "yes" : to_string(result.error().code()));
         check_bound("release", began, connected_timeout() + delayed() - delayed_before);
         co_return result.has_value();

@@ -52,7 +52,7 @@ class FairCaller {
         const bool was_frozen = !visit_.is_waiting();
         if (lease) {
             const auto denies = [](const detail::Ballot& ballot) { return ballot.vote == Vote::denied; };
-            visit_.on_served(lease->claim->permit, detail::any_of(lease->summary->ballots, denies));
+            visit_.on_served(lease->claim->permit, detail::any_of(lease->grant->summary->ballots, denies));
             visit_.on_granted(lease->claim->permit);
             co_await sleep(call.hold);
             visit_.on_released(lease->claim->permit);
@@ -114,7 +114,7 @@ class FairCaller {
     Task<bool> release(SimLeasePtr lease, const Plan::Loop& loop) {
         if (client_.is_over_) co_return false;
         if (loop.awaits_unlock) co_return co_await client_.release(std::move(lease));
-        client_.note("drops ", lease->token.str().substr(0, 6));
+        client_.note("drops ", lease->grant->token.str().substr(0, 6));
         if (!client_.locker_.leave_group(*lease)) client_.locker_.release_in_background(lease);
         co_return true;
     }

@@ -38,14 +38,14 @@ class History {
         const bool has_joined = lease->origin == detail::Origin::joined;
         readers_.joined += has_joined ? 1 : 0;
         if (lease->claim->pool) check_permits(*lease->claim->pool);
-        check_fences(*lease, time.when(has_joined ? lease->granted_at : lease->acquired_at));
+        check_fences(*lease, time.when(has_joined ? lease->grant->granted_at : lease->acquired_at));
     }
 
     /// Records a share() that started at `began`. It counts as the writer's last extension, and as the
     /// acquisition of what it wrote.
     void shared(const SimLease& lease, Instant began) {
         ++readers_.shares;
-        check_extension(*lease.claim, lease, lease.fences, began);
+        check_extension(*lease.claim, lease, lease.grant->fences, began);
         check_fences(lease, began, /*is_share=*/true);
     }
 
@@ -53,7 +53,7 @@ class History {
     /// extension.
     void adopted(std::uint32_t client, const SimLeasePtr& lease, const ClientTime& time, Instant began,
                  bool is_same_fence) {
-        adopted_.push_back({client, lease->token.str()});
+        adopted_.push_back({client, lease->grant->token.str()});
         Tenure tenure{client, lease, &time, lease->valid_until()};
         check_exclusion(tenure);
         tenures_.push_back(std::move(tenure));
@@ -173,7 +173,7 @@ class History {
     void check_readers_know(const SimLease& ended) {
         if (!ended.was_revoked()) return;
         for (const Tenure& other : tenures_) {
-            if (other.lease->keys == ended.keys && other.is_valid())
+            if (other.lease->grant == ended.grant && other.is_valid())
                 report(Property::loss_reported, "a reader still holds a token that another has found gone");
         }
     }
@@ -215,9 +215,9 @@ class History {
                 const auto excuse = excuse_for(other) ? excuse_for(other) : excuse_for(tenure);
                 overlap_count_ += excuse == Excuse::adopted_twice ? 0 : 1;
                 std::string what = "client " + std::to_string(tenure.client) + " (token " +
-                                   tenure.lease->token.str().substr(0, 6) + ") and client " +
+                                   tenure.lease->grant->token.str().substr(0, 6) + ") and client " +
                                    std::to_string(other.client) + " (token " +
-                                   other.lease->token.str().substr(0, 6) + ") hold " + resource;
+                                   other.lease->grant->token.str().substr(0, 6) + ") hold " + resource;
                 report_unless(excuse, Property::exclusion, std::move(what));
             }
         }
@@ -236,8 +236,8 @@ class History {
     [[nodiscard]] std::optional<Excuse> excuse_for(const Tenure& tenure) const {
         if (is_adopted_twice(*tenure.lease)) return Excuse::adopted_twice;
         if (!plan_.is_sound()) return Excuse::broken_on_purpose;
-        const Instant spread_by = tenure.time->when(tenure.lease->granted_at) + plan_.time_to_spread();
-        return excuse_on_any_node(tenure.lease->token.str(), [=](const Mishap& mishap) {
+        const Instant spread_by = tenure.time->when(tenure.lease->grant->granted_at) + plan_.time_to_spread();
+        return excuse_on_any_node(tenure.lease->grant->token.str(), [=](const Mishap& mishap) {
             return mishap.is_cut() && (mishap.excuse != Excuse::new_lock_forgotten || mishap.at < spread_by);
         });
     }
@@ -255,11 +255,11 @@ class History {
     /// Two clients that adopt the same token both hold the lock until one unlocks. Only fencing separates
     /// them.
     [[nodiscard]] bool is_adopted_twice(const SimLease& lease) const {
-        return std::ranges::count(adopted_, lease.token.str(), &Adoption::token) > 1;
+        return std::ranges::count(adopted_, lease.grant->token.str(), &Adoption::token) > 1;
     }
 
     void check_fences(const SimLease& lease, Instant began, bool is_share = false) {
-        for (std::size_t i = 0; i < lease.fences.size(); ++i) {
+        for (std::size_t i = 0; i < lease.grant->fences.size(); ++i) {
             const std::string& resource = lease.claim->resources[i];
             if (is_share && reads(*lease.claim, resource)) continue;
             const bool is_read = reads(lease.current_claim(), resource);

@@ -125,7 +125,7 @@ class Keeper {
         SimLeasePtr adopted = co_await client_.adopt(*std::move(handed), plan_.ttl);
         // An abandoned key would block a node for a ttl after its fault, as that of a crashed client does.
         if (!adopted && !client_.is_over_) {
-            const auto keys = token == lease->token ? lease->keys : nullptr;
+            const auto keys = token == lease->grant->token ? lease->grant : nullptr;
             client_.engine_.submit(client_.locker_.rounds().release(lease->current_claim(), token, keys));
         }
         co_return adopted;

@@ -56,7 +56,7 @@ class KeptLocks {
         }
     }
 
-    void on_release(const SimLease& lease) { released_.push_back(lease.token.str()); }
+    void on_release(const SimLease& lease) { released_.push_back(lease.grant->token.str()); }
 
     /// Call it before the holder gives the lease up.
     void check_kept(const SimLease& lease, SimTime now) {
@@ -66,7 +66,7 @@ class KeptLocks {
         if (!kept->excuse) ++count_;
         if (lease.remaining(now).count() <= 0)
             history_.report_unless(kept->excuse, Property::kept,
-                                   "the renewed lock " + lease.token.str().substr(0, 6) + " was lost");
+                                   "the renewed lock " + lease.grant->token.str().substr(0, 6) + " was lost");
         leases_.erase(kept);
     }
 
@@ -75,7 +75,7 @@ class KeptLocks {
     void check_repaired(const Plan::Outage& outage, std::vector<SimNode>& nodes) {
         for (auto& [lease, since, excuse] : leases_) {
             if (lease->state() != detail::LeaseState::held) continue;
-            const std::string& token = lease->token.str();
+            const std::string& token = lease->grant->token.str();
             bool is_everywhere = since + plan_.time_to_spread() < now_;
             for (std::size_t n = 0; n < nodes.size(); ++n) {
                 is_everywhere = is_everywhere && excuse && nodes[n].has(token);
@@ -115,7 +115,7 @@ class KeptLocks {
         static_cast<void>(node.redis().entries_at(node.wall_us()));
         ModelStore& store = node.redis().store();
         const detail::Claim& claim = lease.current_claim();
-        const std::string& token = lease.token.str();
+        const std::string& token = lease.grant->token.str();
         bool is_lacking = false;
         for (std::size_t i = 0; i < claim.resources.size(); ++i) {
             const std::string& resource = claim.resources[i];

@@ -53,8 +53,9 @@ class ScenarioClient final {
             co_return nullptr;
         }
         SimLeasePtr lease = *result;
-        timeline_.note(index_, "HOLDS: " + timeline_.names().token(lease->token.str()) + ", fencing token " +
-                                   timeline_.names().fence(lease->fences.front()) + ", valid for " +
+        timeline_.note(index_, "HOLDS: " + timeline_.names().token(lease->grant->token.str()) +
+                                   ", fencing token " +
+                                   timeline_.names().fence(lease->grant->fences.front()) + ", valid for " +
                                    TimelineWriter::in_ms(lease->remaining(engine_.now())) + " ms, until " +
                                    end_of(*lease));
         if (how.renew) lease->renewal = {how.ttl, lease->acquired_at + how.renew_limit};

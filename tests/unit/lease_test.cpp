@@ -33,6 +33,13 @@ ChangeStart begin(Lease& lease, Extension& extension, Nanoseconds since_start) {
     return lease.begin_extension(extension, at(since_start), without_drift());
 }
 
+// Ends an extension. Returns true if it has moved the end of the validity.
+bool finish(Lease& lease, const Extension& extension, bool is_confirmed, Time now) {
+    const bool is_extended = is_confirmed && lease.confirm_extension(extension, now);
+    lease.end_change(/*resumes_next=*/true);
+    return is_extended;
+}
+
 // Returns an extension that is requested at `since_start` and may take one second.
 Extension extension_by(std::chrono::milliseconds ttl, Nanoseconds since_start) {
     return {ttl, at(since_start), {at(since_start + 1s)}};
@@ -46,11 +53,12 @@ ChangeStart begin_in_queue(Lease& lease, Extension& extension, Nanoseconds since
     return begin(lease, extension, since_start);
 }
 
+detail::GrantPtr any_grant() { return detail::make_ref<detail::Grant>(Token::parse("token"), 3U); }
+
 std::unique_ptr<Lease> lease_until(Nanoseconds end) {
     auto claim = detail::make_ref<detail::Claim>();
     claim->resources = {"name"};
-    return std::make_unique<Lease>(std::move(claim), Token::parse("token"), detail::Numbers{}, nullptr,
-                                   at(0s), at(end));
+    return std::make_unique<Lease>(std::move(claim), any_grant(), detail::Origin::granted, at(0s), at(end));
 }
 
 TEST(Lease, is_held_until_its_validity_ends) {
@@ -66,7 +74,7 @@ TEST(Lease, an_extension_that_succeeded_in_time_moves_the_end) {
     auto extension = extension_by(20s, 5s);
     ASSERT_EQ(begin(*lease, extension, 5s), ChangeStart::begun);
     EXPECT_EQ(lease->valid_until(), at(10s)) << "the validity must not grow before the extension succeeds";
-    EXPECT_TRUE(lease->end_extension(extension, true, at(6s)));
+    EXPECT_TRUE(finish(*lease, extension, true, at(6s)));
     EXPECT_EQ(lease->valid_until(), new_end(25s));
 }
 
@@ -74,12 +82,12 @@ TEST(Lease, R10_an_extension_that_failed_or_came_too_late_moves_nothing) {
     const auto lease = lease_until(10s);
     auto first = extension_by(20s, 5s);
     ASSERT_EQ(begin(*lease, first, 5s), ChangeStart::begun);
-    EXPECT_FALSE(lease->end_extension(first, false, at(6s)));
+    EXPECT_FALSE(finish(*lease, first, false, at(6s)));
     EXPECT_EQ(lease->changes().next(), nullptr);
     EXPECT_EQ(lease->valid_until(), at(10s));
     auto second = extension_by(20s, 9s);
     ASSERT_EQ(begin(*lease, second, 9s), ChangeStart::begun);
-    EXPECT_FALSE(lease->end_extension(second, true, at(10s)));
+    EXPECT_FALSE(finish(*lease, second, true, at(10s)));
     EXPECT_EQ(lease->valid_until(), at(10s));
 }
 
@@ -90,7 +98,7 @@ TEST(Lease, R10_a_shorter_ttl_applies_before_the_send_whatever_the_result) {
         ASSERT_EQ(begin(*lease, extension, 5s), ChangeStart::begun);
         EXPECT_TRUE(extension.may_shorten);
         EXPECT_EQ(lease->valid_until(), new_end(7s));
-        EXPECT_EQ(lease->end_extension(extension, succeeded, at(6s)), succeeded);
+        EXPECT_EQ(finish(*lease, extension, succeeded, at(6s)), succeeded);
         EXPECT_EQ(lease->valid_until(), new_end(7s));
     }
 }
@@ -103,7 +111,7 @@ TEST(Lease, R33_one_extension_is_in_progress_at_a_time) {
     ASSERT_EQ(begin(*lease, first, 5s), ChangeStart::begun);
     EXPECT_EQ(begin(*lease, second, 5s), ChangeStart::busy);
     EXPECT_EQ(lease->changes().next(), nullptr) << "the first has not ended";
-    EXPECT_TRUE(lease->end_extension(first, true, at(5s)));
+    EXPECT_TRUE(finish(*lease, first, true, at(5s)));
     EXPECT_EQ(begin(*lease, second, 5s), ChangeStart::busy) << "queued extensions must go first";
     EXPECT_EQ(lease->changes().next(), nullptr);
     EXPECT_EQ(begin(*lease, second, 5s), ChangeStart::begun);
@@ -119,7 +127,7 @@ TEST(Lease, R33_queued_extensions_run_in_order_and_expired_ones_are_skipped) {
     third.change.in_queue = detail::make_ref<detail::Suspended>(third.change.deadline);
     lease->changes().enqueue(second.change);
     lease->changes().enqueue(third.change);
-    EXPECT_TRUE(lease->end_extension(first, true, at(5s)));
+    EXPECT_TRUE(finish(*lease, first, true, at(5s)));
     EXPECT_EQ(lease->changes().next(), second.change.in_queue);
     auto late = extension_by(50s, 5s);
     EXPECT_EQ(begin(*lease, late, 5s), ChangeStart::busy) << "another extension is next in the queue";
@@ -129,7 +137,7 @@ TEST(Lease, R33_queued_extensions_run_in_order_and_expired_ones_are_skipped) {
     EXPECT_EQ(begin(*lease, third, 5500ms), ChangeStart::begun);
     EXPECT_EQ(third.started, at(5500ms)) << "an extension must count from its start, not from the call";
     EXPECT_EQ(lease->changes().next(), nullptr);
-    EXPECT_TRUE(lease->end_extension(third, true, at(5600ms)));
+    EXPECT_TRUE(finish(*lease, third, true, at(5600ms)));
     EXPECT_EQ(lease->valid_until(), new_end(45500ms));
 }
 
@@ -139,7 +147,7 @@ TEST(Lease, R33_one_extension_serves_two_equal_calls_if_it_began_after_both) {
         auto first = extension_by(20s, 5s);
         ASSERT_EQ(begin(*lease, first, 5s), ChangeStart::begun);
         auto second = extension_by(20s, is_in_time ? 5s : 5s + 1ns);
-        EXPECT_TRUE(lease->end_extension(first, true, at(5100ms)));
+        EXPECT_TRUE(finish(*lease, first, true, at(5100ms)));
         EXPECT_EQ(begin_in_queue(*lease, second, 5100ms),
                   is_in_time ? ChangeStart::needless : ChangeStart::begun);
     }
@@ -150,7 +158,7 @@ TEST(Lease, R33_a_call_is_not_served_by_an_extension_that_began_before_it) {
     auto first = extension_by(20'100ms, 5s);
     ASSERT_EQ(begin(*lease, first, 5s), ChangeStart::begun);
     auto second = extension_by(20s, 5050ms);
-    EXPECT_TRUE(lease->end_extension(first, true, at(5150ms)));
+    EXPECT_TRUE(finish(*lease, first, true, at(5150ms)));
     EXPECT_EQ(begin_in_queue(*lease, second, 5200ms), ChangeStart::begun)
         << "an extension that began before the call must not serve it";
 }
@@ -161,7 +169,7 @@ TEST(Lease, R33_a_call_is_not_served_by_an_extension_that_failed_or_had_another_
         auto first = extension_by(ttl, 5s);
         ASSERT_EQ(begin(*lease, first, 5s), ChangeStart::begun);
         auto second = extension_by(20s, 5s);
-        EXPECT_EQ(lease->end_extension(first, ttl != 20s, at(5100ms)), ttl != 20s);
+        EXPECT_EQ(finish(*lease, first, ttl != 20s, at(5100ms)), ttl != 20s);
         EXPECT_EQ(begin_in_queue(*lease, second, 5100ms), ChangeStart::begun);
         EXPECT_EQ(second.may_shorten, ttl == 21s);
     }
@@ -173,7 +181,7 @@ TEST(Lease, R33_a_renewal_computes_its_ttl_when_its_turn_comes) {
     auto first = extension_by(12s, 5s);
     ASSERT_EQ(begin(*lease, first, 5s), ChangeStart::begun);
     Extension renewal{std::nullopt, at(5s), {at(6s)}};
-    EXPECT_TRUE(lease->end_extension(first, true, at(5s)));
+    EXPECT_TRUE(finish(*lease, first, true, at(5s)));
     EXPECT_EQ(begin_in_queue(*lease, renewal, 5s), ChangeStart::needless)
         << "the renewal would shorten the lease";
     EXPECT_EQ(lease->changes().next(), nullptr);
@@ -188,11 +196,11 @@ TEST(Lease, consecutive_extensions_are_independent) {
     const auto lease = lease_until(10s);
     auto shorter = extension_by(4s, 5s);
     ASSERT_EQ(begin(*lease, shorter, 5s), ChangeStart::begun);
-    ASSERT_TRUE(lease->end_extension(shorter, true, at(6s)));
+    ASSERT_TRUE(finish(*lease, shorter, true, at(6s)));
     EXPECT_EQ(lease->changes().next(), nullptr);
     auto longer = extension_by(20s, 6s);
     ASSERT_EQ(begin(*lease, longer, 6s), ChangeStart::begun);
-    EXPECT_TRUE(lease->end_extension(longer, true, at(7s)));
+    EXPECT_TRUE(finish(*lease, longer, true, at(7s)));
     EXPECT_EQ(lease->valid_until(), new_end(26s));
 }
 
@@ -201,7 +209,7 @@ TEST(Lease, R13_after_a_release_has_begun_nothing_extends) {
     auto under_way = extension_by(20s, 5s);
     ASSERT_EQ(begin(*lease, under_way, 5s), ChangeStart::begun);
     EXPECT_EQ(lease->begin_release(at(6s)), LeaseState::held);
-    EXPECT_FALSE(lease->end_extension(under_way, true, at(6s)));
+    EXPECT_FALSE(finish(*lease, under_way, true, at(6s)));
     EXPECT_EQ(lease->changes().next(), nullptr);
     auto later = extension_by(20s, 7s);
     EXPECT_EQ(begin(*lease, later, 7s), ChangeStart::over);
@@ -256,7 +264,7 @@ TEST(Lease, R33_a_renewal_is_skipped_unless_it_gains_time_on_both_clocks) {
     auto claim = detail::make_ref<detail::Claim>();
     claim->resources = {"name"};
     const Point acquired{1h, 1h};
-    detail::Lease lease{std::move(claim), Token::parse("token"), {}, nullptr, acquired, acquired + 10s};
+    Lease lease{std::move(claim), any_grant(), detail::Origin::granted, acquired, acquired + 10s};
     lease.renewal = {10s, acquired + 12s};
     const Point even{1h + 1s, 1h + 1s};
     EXPECT_TRUE(lease.renewal_ttl(even, without_drift()));
@@ -270,8 +278,8 @@ TEST(Lease, R27_an_extension_without_an_answer_prolongs_no_reading_of_the_clock)
     using Moment = detail::TimePoint;
     static_assert(!std::totally_ordered<Moment> && std::totally_ordered<Point>);
     const Point acquired{1h, 1h};
-    detail::Lease lease{
-        detail::make_ref<detail::Claim>(), Token::parse("token"), {}, nullptr, acquired, acquired + 10s};
+    Lease lease{detail::make_ref<detail::Claim>(), any_grant(), detail::Origin::granted, acquired,
+                acquired + 10s};
     const Point slowed{1h + 4600ms, 1h + 5s};
     detail::Extension extension{5250ms, slowed, {slowed + 1s}};
     ASSERT_EQ(lease.begin_extension(extension, slowed, without_drift()), ChangeStart::begun);

@@ -92,8 +92,11 @@ TEST(LocalQueue, R48_the_waiter_behind_one_that_joins_takes_its_turn) {
     EXPECT_FALSE(locker.queues().leave(leaving));
 
     // A call without a wait gets its lease before the new first waiter has run.
-    const auto lease = make_ref<redlock::detail::Lease>(claim, Token{}, Numbers{}, nullptr, now, now + 9s);
-    lease->group = make_ref<ReaderGroup>(now + 9s);
+    const auto grant = make_ref<Grant>(Token{}, 3U);
+    grant->granted_at = now;
+    grant->granted_until = now + 9s;
+    grant->is_joinable = true;
+    const auto lease = make_ref<redlock::detail::Lease>(claim, grant);
     locker.queues().open_group(lease);
     EXPECT_TRUE(locker.queues().leave(joining));
     EXPECT_TRUE(behind.wakeup().suspended->was_resumed);

@@ -85,7 +85,7 @@ TEST_F(WatchedNodes, R64_a_restart_is_suspected_although_the_witness_has_survive
     const auto witness = hold_renewed(client, "old");
     hold_renewed(client, "young");
     world.restart_empty(2);
-    world.put(2, "old", witness->token.str(), 10min);
+    world.put(2, "old", witness->grant->token.str(), 10min);
     client.pass(1500ms);
     EXPECT_EQ(world.count_holding("young"), 3U);
 }

@@ -83,7 +83,7 @@ TEST_F(Passing, R38_the_next_waiter_has_the_lock_at_once_and_no_node_is_asked) {
     const LeasePtr passed = got(next);
     ASSERT_TRUE(passed);
     EXPECT_EQ(world.handed().size(), 0U);
-    EXPECT_EQ(passed->token, held->token);
+    EXPECT_EQ(passed->grant->token, held->grant->token);
     EXPECT_EQ(passed->fencing_token(0), held->fencing_token(0) + 1);
     EXPECT_EQ(passed->valid_until(), held->valid_until());
     EXPECT_EQ(held->state(), detail::LeaseState::released);
@@ -119,7 +119,7 @@ TEST_F(Passing, R38_ends_when_the_reserved_fencing_tokens_run_out) {
         EXPECT_EQ(held->passes_left, left - 1);
         EXPECT_TRUE(numbers.insert(held->fencing_token(0)).second);
     }
-    EXPECT_EQ(static_cast<std::int64_t>(held->fencing_token(0)), held->fences[0]);
+    EXPECT_EQ(static_cast<std::int64_t>(held->fencing_token(0)), held->grant->fences[0]);
     EXPECT_EQ(world.handed().size(), 0U);
     const auto largest = held->fencing_token(0);
     take_turn();
@@ -154,7 +154,7 @@ TEST_F(Passing, R38_does_not_pass_on_a_nearly_expired_lease) {
     client.pass(2s);
     const LeasePtr lease = got(next);
     ASSERT_TRUE(lease);
-    EXPECT_FALSE(lease->token == held->token);
+    EXPECT_FALSE(lease->grant->token == held->grant->token);
 }
 
 // The adopter gets the last of the fencing tokens, so no waiter in this process may use any of them.
@@ -168,7 +168,7 @@ TEST_F(Passing, R38_does_not_pass_on_a_lease_that_was_handed_over) {
     client.pass(2s);
     const LeasePtr lease = got(next);
     ASSERT_TRUE(lease);
-    EXPECT_GT(lease->fencing_token(0), static_cast<std::uint64_t>(held->fences[0]));
+    EXPECT_GT(lease->fencing_token(0), static_cast<std::uint64_t>(held->grant->fences[0]));
 }
 
 // share() wakes the next waiter, but the unlock may come before that waiter runs.
@@ -179,7 +179,8 @@ TEST_F(Passing, R46_does_not_pass_on_a_lease_that_was_shared) {
     ASSERT_TRUE(lease && lease->passes_left > 0);
     ASSERT_EQ(lease->begin_change({now + 1s}, now), detail::ChangeStart::begun);
     ASSERT_TRUE(lease->begin_share(detail::make_ref<detail::AsReader>(*lease->claim), now));
-    ASSERT_TRUE(lease->end_share(true, lease->fences, now));
+    ASSERT_TRUE(lease->confirm_share(lease->grant->fences, now));
+    lease->end_change(/*resumes_next=*/true);
     ASSERT_FALSE(lease->changes().next());
     EXPECT_FALSE(lease->pass_on(lease->claim, 10s, now, options));
 }
@@ -295,7 +296,7 @@ TEST(PassLimit, R38_passing_stops_once_pass_limit_has_elapsed_since_the_grant) {
         HandDriven client{world, options};
         LeasePtr held = client.lock("name", patient());
         ASSERT_TRUE(held);
-        const auto granted = held->granted_at + held->summary->took;
+        const auto granted = held->grant->granted_at + held->grant->took;
         for (int i = 0; i < 100; ++i) {
             const auto next = client.start_lock("name", patient());
             client.pass(1ms);

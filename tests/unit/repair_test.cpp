@@ -25,7 +25,7 @@ struct Repairing : testing::Test {
     void acquire() {
         lease = client.lock("name", {.ttl = 10s});
         ASSERT_TRUE(lease);
-        fence = lease->fences[0];
+        fence = lease->grant->fences[0];
     }
 
     [[nodiscard]] Result<void> extend() {
@@ -123,7 +123,7 @@ TEST_F(Repair, R52_a_raise_whose_reply_is_lost_is_repeated_with_the_same_number)
     });
     ASSERT_TRUE(extend());
     EXPECT_FALSE(world.get(2, "name")) << "no quorum has confirmed the raise";
-    EXPECT_NE(lease->keys->ceiling.pending(), 0);
+    EXPECT_NE(lease->grant->ceiling.pending(), 0);
     const std::int64_t raised = counter(1);
     ASSERT_TRUE(extend());
     EXPECT_EQ(world.count_holding("name"), 3U);
@@ -169,7 +169,7 @@ TEST_F(Repair, R12_a_renewed_lock_leaves_its_bare_quorum_long_before_the_first_r
     lease->renewal = {10s, lease->acquired_at + 1h};
     client.keep(lease);
     client.pass(100ms);
-    EXPECT_EQ(world.get(2, "name"), lease->token.str());
+    EXPECT_EQ(world.get(2, "name"), lease->grant->token.str());
 }
 
 TEST_F(Repair, R12_the_put_back_is_repeated_while_attempts_of_rivals_come_and_go) {
@@ -181,7 +181,7 @@ TEST_F(Repair, R12_the_put_back_is_repeated_while_attempts_of_rivals_come_and_go
         return std::nullopt;
     };
     ASSERT_TRUE(extend());
-    EXPECT_EQ(world.get(2, "name"), lease->token.str());
+    EXPECT_EQ(world.get(2, "name"), lease->grant->token.str());
 }
 
 TEST_F(Repair, R12_a_loop_of_tries_leaves_a_node_free_that_the_holder_lacks) {

@@ -46,6 +46,17 @@ TEST(Revocation, R11_a_share_keeps_the_lock_if_the_nodes_only_refuse) {
     EXPECT_TRUE(lock->share());
 }
 
+TEST(Revocation, R46_a_share_that_the_nodes_do_not_answer_loses_the_lock) {
+    auto [world, locks, lock] = Holding{3};
+    const std::stop_token lost = lock->lost();
+    world.let_arrive();
+    world.hang(0);
+    world.hang(1);
+    EXPECT_EQ(lock->share().error(), errc::lost);
+    EXPECT_FALSE(lock->owns_lock());
+    EXPECT_TRUE(eventually(patience, [&lost] { return lost.stop_requested(); }));
+}
+
 // Four readers of one Redlock, with one token. Only `watched` and `renewed` have a timer.
 struct RevokedReaders : testing::Test {
     void SetUp() override {

@@ -179,7 +179,9 @@ class ClientDoor final : public Door {
     [[nodiscard]] std::optional<std::size_t> permit(const LeasePtr& lease) const noexcept override {
         return lease->claim->pool ? std::optional{lease->claim->permit} : std::nullopt;
     }
-    [[nodiscard]] const Token& token(const LeasePtr& lease) const noexcept override { return lease->token; }
+    [[nodiscard]] const Token& token(const LeasePtr& lease) const noexcept override {
+        return lease->grant->token;
+    }
     [[nodiscard]] std::uint64_t fencing_token(const LeasePtr& lease,
                                               std::size_t resource) const noexcept override {
         return lease->fencing_token(resource);
@@ -218,8 +220,8 @@ class ClientDoor final : public Door {
     }
 
     [[nodiscard]] std::vector<NodeReport> votes(const LeasePtr& lease) override {
-        if (client_.is_forked() || !lease->summary) return {};
-        return engine_.run(gather_reports(lease->summary));
+        if (client_.is_forked()) return {};
+        return engine_.run(gather_reports(lease->grant->summary));
     }
 
     [[nodiscard]] Result<void> extend(const LeasePtr& lease, std::chrono::milliseconds ttl) override {

@@ -21,7 +21,7 @@
 #include "redlock/detail/base/scope_exit.hpp"
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/client/arguments.hpp"
-#include "redlock/detail/nodes/will_entry.hpp"
+#include "redlock/detail/lock/will_entry.hpp"
 #include "redlock/detail/platform/platform.hpp"
 
 namespace redlock { inline namespace v0_6 {

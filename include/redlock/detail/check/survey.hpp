@@ -18,7 +18,7 @@
 #include "redlock/detail/check/report.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
-#include "redlock/detail/nodes/backlog_shares.hpp"
+#include "redlock/detail/protocol/backlog_shares.hpp"
 #include "redlock/detail/protocol/claim.hpp"
 #include "redlock/detail/protocol/command.hpp"
 #include "redlock/detail/protocol/meta_scripts.hpp"

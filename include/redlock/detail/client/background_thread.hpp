@@ -21,7 +21,7 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/client/callback_threads.hpp"
 #include "redlock/detail/engine/engine.hpp"
-#include "redlock/detail/lock/renewer.hpp"
+#include "redlock/detail/renewal/renewer.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 

@@ -17,7 +17,7 @@
 #include "redlock/detail/client/io_thread.hpp"
 #include "redlock/detail/client/locker.hpp"
 #include "redlock/detail/engine/outer_loop.hpp"
-#include "redlock/detail/nodes/will_entry.hpp"
+#include "redlock/detail/lock/will_entry.hpp"
 #include "redlock/options.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
@@ -66,7 +66,7 @@ class Client : public Locker<>, public CallHost {
         start_watching(lease, how);
         if (!is_covered) return true;
         will_->save();
-        return lease->remaining(now()).count() > 0;
+        return lease->is_valid_at(now());
     }
 
     /// Call it after a hand-over, or our death could still free the lock.
@@ -157,9 +157,9 @@ class Client : public Locker<>, public CallHost {
 
     /// A lease that was passed on has its entry already, unless the previous holder was not covered.
     [[nodiscard]] bool cover(Lease& lease) noexcept {
-        KeyRecords& keys = *lease.keys;
-        const WillWriter::Refusal refusal = keys.will.write(will_, *lease.claim, lease.token, lease.fences);
-        keys.will.raise(keys.ceiling.confirmed());
+        Grant& grant = *lease.grant;
+        const WillWriter::Refusal refusal = grant.will.write(will_, *lease.claim, grant.token, grant.fences);
+        grant.will.raise(grant.ceiling.confirmed());
         if (refusal && reporter()) reporter()->on_not_covered(lease, *refusal);
         return !refusal;
     }

@@ -18,17 +18,18 @@
 #include "redlock/detail/lock/adoption.hpp"
 #include "redlock/detail/lock/algorithm.hpp"
 #include "redlock/detail/lock/attempts.hpp"
+#include "redlock/detail/lock/extender.hpp"
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/lock/lease_events.hpp"
-#include "redlock/detail/lock/node_watch.hpp"
 #include "redlock/detail/lock/permits.hpp"
 #include "redlock/detail/lock/pools.hpp"
-#include "redlock/detail/lock/renewer.hpp"
-#include "redlock/detail/lock/repairer.hpp"
 #include "redlock/detail/lock/reporter.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
 #include "redlock/detail/lock/sharing.hpp"
 #include "redlock/detail/nodes/context.hpp"
+#include "redlock/detail/renewal/node_watch.hpp"
+#include "redlock/detail/renewal/renewer.hpp"
+#include "redlock/detail/renewal/repairer.hpp"
 #include "redlock/detail/waiting/local_queues.hpp"
 #include "redlock/detail/waiting/waiting.hpp"
 #include "redlock/options.hpp"
@@ -41,7 +42,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// A blocking call runs one of these tasks with Engine::run(), and an asynchronous call with a RunningCall.
 /// Locker starts no thread, so the simulators use it as it is. Thread-safe.
 template <class = Lazy>
-class Locker : public EngineEvents, public LeaseEvents {
+class Locker : public EngineEvents, public LeaseEvents, public RenewerEvents {
    public:
     using Acquiring = Task<Result<LeasePtr>>;
 
@@ -84,7 +85,7 @@ class Locker : public EngineEvents, public LeaseEvents {
     /// Ends a valid lease whose token other readers still use, which needs no task. Returns false if the
     /// lease is any other.
     [[nodiscard]] bool leave_group(Lease& lease) {
-        if (!lease.group) return false;
+        if (!lease.grant->is_joinable) return false;
         const TimePoint left_at = now();
         if (!lease.leave_to_others(left_at)) return false;
         renewer_.forget(lease);
@@ -117,7 +118,6 @@ class Locker : public EngineEvents, public LeaseEvents {
     void on_notice(std::size_t node, std::string_view payload) final {
         waiting_.node_queue().on_notice(node, payload);
     }
-    void on_not_extended(const Round& round) final;
     void on_turn() final {
         queues_.forget_expired();
         waiting_.node_queue().close_idle();
@@ -126,17 +126,15 @@ class Locker : public EngineEvents, public LeaseEvents {
     void on_login(std::size_t node) final;
     void on_watch_due(TimePoint time) final;
     void on_repair_due(const LeasePtr& lease) final;
-    void request_repair_at(KeyRecords& keys, TimePoint when) noexcept final {
-        renewer_.repair_at(keys, when);
-    }
+    void on_extension_refused(Grant& grant) noexcept final { repairer_.on_extension_refused(grant); }
 
-    void on_revoked(const Lease& lease) final {
-        renewer_.on_revoked(*lease.keys);
-        queues_.on_lease_cut_short(lease);
+    void on_revoked(const Claim& claim, const Grant& grant) noexcept final {
+        renewer_.on_revoked(grant);
+        queues_.on_lease_cut_short(claim, grant);
     }
     void on_lease_cut_short(Lease& lease) final {
         renewer_.on_lease_cut_short(lease);
-        queues_.on_lease_cut_short(lease);
+        queues_.on_lease_cut_short(*lease.claim, *lease.grant);
     }
     void on_lease_ended(const Lease& lease) noexcept final {
         if (lease.claim->pool) pools_.on_released(*lease.claim);
@@ -170,17 +168,18 @@ class Locker : public EngineEvents, public LeaseEvents {
     /// Null without an observer.
     const std::unique_ptr<const Reporter> reporter_ =
         context_.events() ? std::make_unique<const Reporter>(engine_) : nullptr;
-    RoundFactory rounds_{context_, engine_.deadlines()};
+    RoundFactory rounds_{context_, engine_.deadlines(), *this};
     Algorithm<> algorithm_{engine_, rounds_, *this, reporter()};
-    Adoption<> adoption_{engine_, rounds_, reporter()};
-    Sharing<> sharing_{engine_, rounds_, algorithm_, *this, reporter()};
+    Extender<> extender_{engine_, rounds_, *this, reporter()};
+    Adoption<> adoption_{engine_, rounds_, extender_, reporter()};
+    Sharing<> sharing_{engine_, rounds_, algorithm_, extender_, *this, reporter()};
     Pools pools_;
     Permits<> permits_{engine_, rounds_, algorithm_, pools_};
     Attempts<> attempts_{engine_, algorithm_, permits_};
     LocalQueues queues_{engine_, pools_, reporter()};
     Waiting<> waiting_{engine_, attempts_, queues_, *this, reporter()};
-    Repairer<> repairer_{engine_, rounds_, algorithm_, *this};
-    Renewer<> renewer_{engine_, algorithm_, *this, reporter()};
+    Renewer<> renewer_{engine_, extender_, *this, reporter()};
+    Repairer<> repairer_{engine_, rounds_, extender_, renewer_};
     NodeWatch<> watch_{engine_, renewer_, repairer_};
 };
 
@@ -214,7 +213,7 @@ Task<Result<LeasePtr>> Locker<L>::adopt(const ClaimPtr& claim, const Token& toke
 
 template <class L>
 Task<Result<void>> Locker<L>::extend(LeasePtr lease, std::chrono::milliseconds ttl, Call* call) {
-    return algorithm_.extend(std::move(lease), ttl, call);
+    return extender_.extend(std::move(lease), ttl, call);
 }
 
 template <class L>
@@ -250,15 +249,10 @@ Task<std::optional<Token>> Locker<L>::hand_over(LeasePtr lease) {
     if (!lease->take_token()) {
         token = co_await sharing_.hand_over(lease);
     } else if (co_await algorithm_.hand_over(lease)) {
-        token = lease->token;
+        token = lease->grant->token;
     }
     if (lease->state() != LeaseState::held) renewer_.forget(*lease);
     co_return token;
-}
-
-template <class L>
-void Locker<L>::on_not_extended(const Round& round) {
-    repairer_.on_not_extended(round);
 }
 
 template <class L>

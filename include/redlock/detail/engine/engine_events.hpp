@@ -5,11 +5,11 @@
 #include <cstddef>
 #include <string_view>
 
-#include "redlock/detail/nodes/round.hpp"
+#include "redlock/version.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Locker passes these on to the waiters, the repairer and the watch, and Client to its background thread.
+/// Locker passes these on to the waiters and the watch, and Client to its background thread.
 /// The caller holds no mutex. The defaults suit an engine that has none of them.
 struct EngineEvents {
     EngineEvents() = default;
@@ -19,8 +19,6 @@ struct EngineEvents {
 
     /// A notice for a waiter has arrived. Driver only.
     virtual void on_notice(std::size_t /*node*/, std::string_view /*payload*/) {}
-    /// A node has not granted an extension, so it may lack the keys. Driver only.
-    virtual void on_not_extended(const Round& /*round*/) {}
     /// A node has a new connection. Driver only.
     virtual void on_login(std::size_t /*node*/) {}
     /// The first chore has started, or the last one has ended.

@@ -24,13 +24,13 @@
 #include "redlock/detail/engine/call.hpp"
 #include "redlock/detail/engine/engine_events.hpp"
 #include "redlock/detail/engine/window.hpp"
-#include "redlock/detail/nodes/backlog_shares.hpp"
 #include "redlock/detail/nodes/context.hpp"
 #include "redlock/detail/nodes/deadlines.hpp"
 #include "redlock/detail/nodes/nodes.hpp"
 #include "redlock/detail/nodes/nodes_events.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/nodes/transport.hpp"
+#include "redlock/detail/protocol/backlog_shares.hpp"
 #include "redlock/options.hpp"
 #include "redlock/task.hpp"
 
@@ -53,8 +53,7 @@ class Scheduler : protected TransportEvents, private NodesEvents {
     [[nodiscard]] TransportBase& transport() const noexcept { return context_.transport(); }
 
     [[nodiscard]] const Deadlines& deadlines() const noexcept { return nodes_.deadlines(); }
-    /// Any thread may call these three. No other thread may be changing the ballots.
-    [[nodiscard]] Obstructions& obstructions() noexcept { return nodes_.obstructions; }
+    /// Any thread may call these two. No other thread may be changing the ballots.
     [[nodiscard]] std::string list_digest() { return nodes_.lists().digest(); }
     [[nodiscard]] std::vector<NodeReport> reports(const Ballots& ballots) const {
         return nodes_.reports(ballots);
@@ -267,7 +266,6 @@ class Scheduler : protected TransportEvents, private NodesEvents {
 
     void on_verdict(Round& round, Verdict verdict) override { resume(round, verdict); }
     void on_new_deadline(Round& round, TimePoint deadline) override { move_deadline(round, deadline); }
-    void on_not_extended(const Round& round) override { events_.on_not_extended(round); }
     void on_login(std::size_t node) override { events_.on_login(node); }
     void on_connection_changed() override {
         if (awaiting_connections_.empty() || nodes_.lacks_connections()) return;

@@ -12,8 +12,8 @@
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/ref.hpp"
-#include "redlock/detail/nodes/backlog_shares.hpp"
 #include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/protocol/backlog_shares.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 

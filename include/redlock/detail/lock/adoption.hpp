@@ -16,6 +16,7 @@
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/engine/slot.hpp"
 #include "redlock/detail/lock/commit.hpp"
+#include "redlock/detail/lock/extender.hpp"
 #include "redlock/detail/lock/failures.hpp"
 #include "redlock/detail/lock/fences.hpp"
 #include "redlock/detail/lock/lease.hpp"
@@ -32,8 +33,8 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 template <class = Lazy>
 class Adoption {
    public:
-    Adoption(Scheduler& scheduler, RoundFactory& rounds, const Reporter* reporter)
-        : scheduler_{scheduler}, rounds_{rounds}, reporter_{reporter} {}
+    Adoption(Scheduler& scheduler, RoundFactory& rounds, Extender<>& extender, const Reporter* reporter)
+        : scheduler_{scheduler}, rounds_{rounds}, extender_{extender}, reporter_{reporter} {}
 
     /// Succeeds if a quorum has the token. If no fencing tokens were handed over, it takes new ones, like an
     /// acquire: the values in the counters may be another holder's.
@@ -42,71 +43,51 @@ class Adoption {
         Slot slot = Slot::for_new_lock(scheduler_, call, std::nullopt);
         const Verdict admitted = co_await slot;
         if (admitted != Verdict::success) co_return not_admitted(*claim, admitted);
-        Request request{*claim, token, fences, ttl, claim->is_fenced() && fences.empty(), call};
-        if (request.takes_fences) {
-            Result<void> taken = co_await ask(request);
-            if (!taken) co_return std::move(taken).error();
-            fences = agreed_fences(request.round->ballots, claim->counter_count());
-            if (fences.empty()) {
-                const Verdict verdict = co_await commit_largest(scheduler_, rounds_, *claim, token,
-                                                                request.round, fences, call, /*above=*/true);
-                if (verdict != Verdict::success) co_return failure_of(request, verdict);
-            }
+        const auto grant = make_ref<Grant>(std::move(token), scheduler_.size());
+        RoundPtr round;
+        if (claim->is_fenced() && fences.empty()) {
+            const auto take_fences = [&](Verdict /*waited*/) {
+                return rounds_.adopt(*claim, grant->token, ttl);
+            };
+            const Verdict verdict = co_await ask(round, take_fences, call);
+            fences = agreed_fences(round->ballots, claim->counter_count());
+            if (needs_commit(verdict, *claim, fences))
+                co_await commit_largest(scheduler_, rounds_, *claim, grant->token, round, fences, call,
+                                        /*above=*/true);
+            if (auto failure = failure_in(*claim, *grant, *round)) co_return *std::move(failure);
             rounds_.note_fences(fences);
-            request.takes_fences = false;
         }
-        Result<void> extended = co_await ask(request);
-        if (!extended) co_return std::move(extended).error();
-        const RoundPtr& round = request.round;
-        const TimePoint sent = round->started;
-        const auto validity = validity_of(ttl, scheduler_.now() - sent, scheduler_.options());
-        if (validity.count() <= 0) {
-            co_return Failure{errc::too_slow, describe(*claim), scheduler_.nodes().reports(round->ballots)};
-        }
-        round->summary->took = scheduler_.now() - sent;
+        const auto extend = [&](Verdict /*waited*/) {
+            return rounds_.extend_adopted(*claim, grant, ttl, fences);
+        };
+        co_await ask(round, extend, call);
+        if (auto failure = failure_in(*claim, *grant, *round)) co_return *std::move(failure);
+        const std::chrono::nanoseconds took = scheduler_.now() - round->started;
+        if (validity_of(ttl, took, scheduler_.options()).count() <= 0)
+            co_return Failure{errc::too_slow, describe(*claim), scheduler_.reports(round->ballots)};
         expect_keys(*round, ttl);
-        auto lease = make_ref<Lease>(std::move(claim), std::move(token), std::move(fences), round, sent,
-                                     sent + (ttl - drift_of(ttl, scheduler_.options())));
+        grant->on_granted(*round, std::move(fences), took);
+        auto lease = make_ref<Lease>(std::move(claim), grant);
         if (reporter_) reporter_->count_as_held(*lease);
         co_return lease;
     }
 
    private:
-    struct Request {
-        const Claim& claim;
-        const Token& token;
-        const Fences& fences;
-        std::chrono::milliseconds ttl{};
-        bool takes_fences = false;
-        Call* call = nullptr;
-        RoundPtr round{};
-    };
-
-    /// Sends the request, and fails unless a quorum says yes.
-    Task<Result<void>> ask(Request& request) {
+    /// Sends the round that `build` returns, once a quorum is connected.
+    template <class Build>
+    Task<Verdict> ask(RoundPtr& round, const Build& build, Call* call) {
         const TimePoint connect_by = scheduler_.now() + scheduler_.options().connect_timeout;
-        request.round = round_for(request);
-        request.round->if_unconnected = IfUnconnected::defer;
-        Verdict verdict = co_await scheduler_.verdict_of(request.round, request.call);
-        if (verdict == Verdict::deferred) {
-            const auto rebuild = [&](Verdict /*waited*/) { return round_for(request); };
-            verdict =
-                co_await send_when_connected(scheduler_, request.round, connect_by, request.call, rebuild);
-        }
-        if (verdict != Verdict::success) co_return failure_of(request, verdict);
-        co_return Result<void>{};
+        round = build(Verdict::success);
+        round->if_unconnected = IfUnconnected::defer;
+        const Verdict verdict = co_await scheduler_.verdict_of(round, call);
+        if (verdict != Verdict::deferred) co_return verdict;
+        co_return co_await send_when_connected(scheduler_, round, connect_by, call, build);
     }
 
-    [[nodiscard]] RoundPtr round_for(const Request& request) const {
-        if (request.takes_fences) return rounds_.adopt(request.claim, request.token, request.ttl);
-        return rounds_.extend_adopted(request.claim, request.token, request.ttl, request.fences);
-    }
-
-    [[nodiscard]] Failure failure_of(const Request& request, Verdict verdict) const {
-        if (verdict == Verdict::cancelled) return Failure{errc::cancelled, describe(request.claim)};
-        const Round& round = *request.round;
-        return advised(scheduler_, round,
-                       unconfirmed(request.claim, round.tally, scheduler_.nodes().reports(round.ballots)));
+    [[nodiscard]] std::optional<Failure> failure_in(const Claim& claim, Grant& grant, const Round& round) {
+        if (round.verdict == Verdict::cancelled) return Failure{errc::cancelled, describe(claim)};
+        Result<void> result = extender_.apply_verdict(claim, grant, round);
+        return result ? std::nullopt : std::optional{std::move(result).error()};
     }
 
     /// Records how long the keys may exist. They may outlast the lease, because another client created them
@@ -123,6 +104,7 @@ class Adoption {
 
     Scheduler& scheduler_;
     RoundFactory& rounds_;
+    Extender<>& extender_;
     const Reporter* const reporter_;  ///< null without an observer
 };
 

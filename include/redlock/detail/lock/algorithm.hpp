@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The Redlock algorithm: acquire, extend and release. Start reading here.
+// The Redlock algorithm: acquire and release. Start reading here, and go on with extender.hpp.
 //
 // A number in brackets is a row of "The specification's checklist" in docs/internals/correctness.md.
 // This code awaits rounds and times through the Scheduler, and knows no sockets, threads or real clocks.
@@ -9,32 +9,29 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <memory>
 #include <new>
 #include <optional>
 #include <utility>
 #include <vector>
 
 #include "redlock/detail/base/assert.hpp"
-#include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/ref.hpp"
-#include "redlock/detail/base/scope_exit.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/deferred_round.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/engine/slot.hpp"
-#include "redlock/detail/lock/change_guard.hpp"
 #include "redlock/detail/lock/commit.hpp"
 #include "redlock/detail/lock/failures.hpp"
 #include "redlock/detail/lock/fences.hpp"
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/lock/lease_events.hpp"
+#include "redlock/detail/lock/obstructions.hpp"
 #include "redlock/detail/lock/reporter.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
 #include "redlock/detail/lock/tie_break.hpp"
-#include "redlock/detail/nodes/backlog_shares.hpp"
 #include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/protocol/backlog_shares.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
@@ -54,39 +51,39 @@ class Algorithm {
     /// Makes one attempt. If it fails, `failed_round` receives its last round.
     Task<Result<LeasePtr>> acquire(ClaimPtr claim, Attempt attempt, AttemptTiming& timing, Call* call,
                                    RoundPtr* failed_round = nullptr) {
-        if (scheduler_.obstructions().calls_for_probe(*claim) && may_probe(attempt, timing)) {
+        if (obstructions_.calls_for_probe(*claim) && may_probe(attempt, timing)) {
             const RoundPtr denied = co_await find_holder(claim, attempt, timing, call);
             if (denied && failed_round != nullptr) *failed_round = denied;
             if (denied) co_return failed_attempt(errc::contended, *claim, *denied);
         }
-        Token token = rounds_.fresh_token();
+        const auto grant = make_ref<Grant>(rounds_.fresh_token(), scheduler_.size());
 
         // [8] Note the time. [9] [10] Ask all nodes, and wait for each much less than the ttl.
-        RoundPtr round = rounds_.acquire(*claim, token, attempt, timing);
+        RoundPtr round = rounds_.acquire(*claim, grant, attempt, timing);
         Verdict verdict = co_await scheduler_.verdict_of(round, call);
         if (verdict == Verdict::deferred)
-            verdict = co_await ask_when_connected(round, *claim, token, attempt, timing, call);
+            verdict = co_await ask_when_connected(round, *claim, grant, attempt, timing, call);
         if (verdict == Verdict::deferred) co_return failed_attempt(errc::cancelled, *claim, *round);
 
         // A quorum must also agree on the fencing tokens.
         RoundPtr last = round;
         Fences fences = agreed_fences(round->ballots, claim->counter_count());
         if (needs_commit(verdict, *claim, fences))
-            verdict = co_await commit_largest(scheduler_, rounds_, *claim, token, last, fences, call);
+            verdict = co_await commit_largest(scheduler_, rounds_, *claim, grant->token, last, fences, call);
 
         // [11] We have the lock if a quorum has granted it in time. [12] It is valid for the rest of the ttl.
         timing.took = scheduler_.now() - round->started;
         const auto validity = validity_of(attempt.ttl, timing.took, scheduler_.options());
         if (verdict == Verdict::success && validity.count() > 0) {
             report_attempt(claim, *last, std::nullopt, timing);
-            co_return make_lease(std::move(claim), std::move(token), std::move(fences), round, attempt,
-                                 timing);
+            grant->on_granted(*round, std::move(fences), timing.took);
+            co_return make_lease(std::move(claim), grant, attempt);
         }
 
         // [14] [18] Otherwise release it on all nodes, also on those that failed or have not answered.
         const errc reason = reason_of(*last, verdict);
         report_attempt(claim, *last, reason, timing);
-        undo(*claim, token, *round);
+        undo(*claim, grant, *round);
         timing.latest = timing.latest + round->held_up;
         if (failed_round != nullptr) *failed_round = last;
         if (last == round && is_open_tie(attempt, *round, reason))
@@ -102,113 +99,6 @@ class Algorithm {
                                         : rounds * scheduler_.deadlines().limit(attempt.patience());
     }
 
-    // ---- extend ------------------------------------------------------------------------------------
-
-    /// Extends the lease if a quorum still has it [25] [26]. Extensions of one lease run one at a time (R33).
-    /// Without a ttl this is a renewal.
-    Task<Result<void>> extend(LeasePtr lease, std::optional<std::chrono::milliseconds> ttl,
-                              Call* call = nullptr) {
-        const Options& options = scheduler_.options();
-        Slot slot = Slot::for_lease(scheduler_, ttl ? call : scheduler_.detached_call(), Lane::extensions,
-                                    lease->valid_until(), *lease->claim);
-        if (co_await slot == Verdict::cancelled) co_return Failure{errc::cancelled, describe(*lease->claim)};
-        const TimePoint asked = scheduler_.now();
-        const Patience patience{ttl ? *ttl : lease->renewal->ttl, /*waits_out_stalls=*/!ttl};
-        Extension extension{.requested_ttl = ttl,
-                            .requested_at = asked,
-                            .change = {rounds_.end_of(asked, patience)},
-                            .patience = patience};
-        ChangeStart start = lease->begin_extension(extension, asked, options);
-        const auto begin = [&] { return lease->begin_extension(extension, scheduler_.now(), options); };
-        if (start == ChangeStart::busy)
-            start = co_await begin_in_order(scheduler_, *lease, extension.change, begin);
-        if (start != ChangeStart::begun) co_return unsent(start, *lease);
-        ChangeGuard guard{scheduler_, *lease};
-        if (extension.may_shorten) events_.on_lease_cut_short(*lease);
-
-        const TimePoint connect_by = asked + options.connect_timeout;
-        RoundPtr round = rounds_.extend(*lease, extension);
-        if (!has_passed(connect_by, extension.started)) round->if_unconnected = IfUnconnected::defer;
-        Verdict verdict = co_await scheduler_.verdict_of(round, call);
-        if (verdict == Verdict::deferred) {
-            const auto rebuild = [&](Verdict /*waited*/) {
-                extension.change.deadline = rounds_.end_of(first_of(scheduler_.now(), connect_by), patience);
-                return lease->remaining(scheduler_.now()).count() > 0 ? rounds_.extend(*lease, extension)
-                                                                      : nullptr;
-            };
-            const TimePoint until = first_of(connect_by, extension.valid_until);
-            verdict = co_await send_when_connected(scheduler_, round, until, call, rebuild);
-        }
-        guard.was_sent = true;
-        Result<void> result = end_extension(lease, extension, round, verdict);
-        if (!result) {
-            const bool was_cut_short =
-                verdict == Verdict::timed_out && has_passed(extension.valid_until, round->deadline);
-            lease->note_failure(std::make_shared<const Failure>(result.error()), was_cut_short);
-        }
-        const bool is_moot = !ttl && lease->state() == LeaseState::released;  // a renewal beside the unlock
-        if (reporter_ && !is_moot)
-            reporter_->on_extended(*lease, extension, result ? nullptr : &result.error(), scheduler_.now());
-        check_lost(*lease);
-        co_return result;
-    }
-
-    /// Returns true if a quorum still has the lease, and revokes it if a quorum does not. Unless `raise_to`
-    /// is 0, it raises the ceiling to that number, or to the one that is pending (R52). It queues like an
-    /// extension, because one with the old ceiling would be denied after it. Driver only.
-    Task<bool> confirm(LeasePtr lease, std::int64_t raise_to) {
-        const Patience patience{rounds_.patience_for(*lease).ttl, /*waits_out_stalls=*/true};
-        Change change{rounds_.end_of(scheduler_.now(), patience)};
-        const auto begin = [&] { return lease->begin_change(change, scheduler_.now()); };
-        ChangeStart start = begin();
-        if (start == ChangeStart::busy) start = co_await begin_in_order(scheduler_, *lease, change, begin);
-        if (start != ChangeStart::begun) co_return false;
-
-        ChangeGuard guard{scheduler_, *lease};
-        Verdict verdict = Verdict::no_quorum;
-        if (raise_to == 0 || lease->begin_raise(raise_to, scheduler_.now())) {
-            const RoundPtr round = rounds_.confirm(*lease);
-            round->patience = patience;
-            round->is_repair = true;
-            round->deadline = first_of(change.deadline, lease->valid_until());
-            verdict = co_await scheduler_.verdict_of(round, nullptr);
-            if (verdict == Verdict::success) {
-                lease->keys->confirm_raise(round->raise_to);
-                round->extended = lease;
-            } else if (round->tally.is_denied()) {
-                static_cast<void>(revoke(*lease, *round));
-            }
-        }
-        if (lease->was_revoked()) check_lost(*lease);
-        guard.was_sent = true;
-        lease->end_change();
-        co_return verdict == Verdict::success;
-    }
-
-    /// Call it if a quorum has said no. That ends the lease, and those of all readers with its token (R11,
-    /// R48).
-    Failure revoke(Lease& lease, const Round& round) {
-        std::shared_ptr<const Failure> failure;
-        const ScopeExit even_without_memory{[&] {
-            lease.revoke(failure);
-            events_.on_revoked(lease);
-        }};
-        failure = std::make_shared<const Failure>(failure_of(errc::lost, lease, round));
-        return *failure;
-    }
-
-    void check_lost(Lease& lease) const {
-        const TimePoint now = scheduler_.now();
-        if (lease.expire_if_due(now) && reporter_) reporter_->on_lost(lease, now);
-    }
-
-    /// Returns the result of an extension that did not begin.
-    [[nodiscard]] Result<void> unsent(ChangeStart start, Lease& lease) const {
-        Result<void> result = unsent_extension(start, *lease.claim, lease.state(), lease.was_revoked());
-        check_lost(lease);
-        return result;
-    }
-
     // ---- release -----------------------------------------------------------------------------------
 
     /// Deletes our keys on all nodes [7] [14] [19], and waits for a quorum to confirm it. If it `is_brief`,
@@ -219,7 +109,7 @@ class Algorithm {
         const LeaseState before = lease->begin_release(began);
         if (reporter_ && before == LeaseState::lost) reporter_->on_lost(*lease, began);
         if (before != LeaseState::released && lease->has_left_token()) {
-            if (before == LeaseState::lost) co_return lost_before(*lease->claim, lease->was_revoked());
+            if (before == LeaseState::lost) co_return lost_before(*lease);
             if (reporter_) reporter_->on_unlocked(*lease, began, {});
             co_return Result<void>{};
         }
@@ -244,18 +134,19 @@ class Algorithm {
         if (before == LeaseState::lost) {
             scheduler_.submit(round);
             then();
-            co_return lost_before(*lease->claim, lease->was_revoked());
+            co_return lost_before(*lease);
         }
-        lease->keys->is_release_unanswered = true;
+        lease->grant->is_release_unanswered = true;
         const Verdict verdict = co_await scheduler_.verdict_of(round, call, then);
-        lease->keys->is_release_unanswered = false;
+        lease->grant->is_release_unanswered = false;
 
         Result<void> result;
         if (verdict == Verdict::cancelled) {  // the round may not have been sent
             start_detached(resend_release(lease), [](const Task<>& /*ended*/) {});
             result = Failure{errc::cancelled, describe(*lease->claim)};
         } else if (verdict != Verdict::success) {
-            result = advised(scheduler_, *round, unconfirmed(*lease->claim, round->tally, reports(*round)));
+            const errc reason = round->tally.is_denied() ? errc::lost : errc::unknown;
+            result = advised(scheduler_, *round, Failure{reason, describe(*lease->claim), reports(*round)});
         }
         if (reporter_) reporter_->on_unlocked(*lease, began, result);
         events_.on_release_answered(*lease, verdict != Verdict::cancelled ? round.get() : nullptr);
@@ -297,7 +188,7 @@ class Algorithm {
             co_return false;
         }
         if (reporter_) reporter_->on_handed_over(*lease, began);
-        lease->keys->is_unwanted = true;  // queued requests must not create keys any more
+        lease->grant->is_unwanted = true;  // queued requests must not create keys any more
         co_return true;
     }
 
@@ -321,7 +212,7 @@ class Algorithm {
         round->if_unconnected = IfUnconnected::defer;
         co_await scheduler_.verdict_of(round, call);
         if (!names_holder(round->ballots)) {
-            scheduler_.obstructions().forget(*claim);
+            obstructions_.forget(*claim);
             co_return nullptr;
         }
         timing.took = scheduler_.now() - round->started;
@@ -330,7 +221,7 @@ class Algorithm {
     }
 
     /// Sends a deferred round, unless the call is cancelled first.
-    Task<Verdict> ask_when_connected(RoundPtr& round, const Claim& claim, const Token& token,
+    Task<Verdict> ask_when_connected(RoundPtr& round, const Claim& claim, const GrantPtr& grant,
                                      Attempt& attempt, AttemptTiming& timing, Call* call) {
         const auto rebuild = [&](Verdict waited) -> RoundPtr {
             if (waited == Verdict::cancelled) return nullptr;
@@ -339,7 +230,7 @@ class Algorithm {
             const TimePoint full = timing.connect_by + least_time(claim.awaited(), attempt);
             if (has_passed(timing.latest, full)) timing.latest = full;
             attempt.arbiter.reset();
-            return rounds_.acquire(claim, token, attempt, timing);
+            return rounds_.acquire(claim, grant, attempt, timing);
         };
         co_return co_await send_when_connected(scheduler_, round, timing.connect_by, call, rebuild);
     }
@@ -349,32 +240,28 @@ class Algorithm {
         if (reporter_) reporter_->on_attempt(claim, round.ballots, failure, timing.took);
     }
 
-    [[nodiscard]] LeasePtr make_lease(ClaimPtr claim, Token&& token, Fences&& fences, const RoundPtr& round,
-                                      const Attempt& attempt, const AttemptTiming& timing) {
-        REDLOCK_ASSERT(round->tally.has_quorum() && fences.size() == claim->counter_count());
-        rounds_.note_fences(fences);
-        scheduler_.obstructions().forget(*claim);
-        round->forget_values();
-        round->summary->took = timing.took;
+    [[nodiscard]] LeasePtr make_lease(ClaimPtr claim, const GrantPtr& grant, const Attempt& attempt) {
+        REDLOCK_ASSERT(grant->fences.size() == claim->counter_count());
+        rounds_.note_fences(grant->fences);
+        obstructions_.forget(*claim);
+        grant->is_joinable = claim->is_joinable();
         std::int64_t passes_left =
             claim->is_fenced() ? attempt.tokens_to_reserve - 1 : Lease::passes_unlimited;
         if (!claim->is_passable()) passes_left = 0;
-        const TimePoint valid_until =
-            round->started + (attempt.ttl - drift_of(attempt.ttl, scheduler_.options()));
-        auto lease = make_ref<Lease>(std::move(claim), std::move(token), std::move(fences), round,
-                                     round->started, valid_until, passes_left);
-        if (lease->claim->is_joinable()) lease->group = make_ref<ReaderGroup>(valid_until);
+        auto lease = make_ref<Lease>(std::move(claim), grant, passes_left);
         if (reporter_) reporter_->count_as_held(*lease);
         return lease;
     }
 
     /// Releases what `round` may have been granted, and waits for nothing.
-    void undo(const Claim& claim, const Token& token, const Round& round) {
-        RoundPtr undoing = rounds_.release(claim, token, round.keys);
+    void undo(const Claim& claim, const GrantPtr& grant, const Round& round) {
+        const auto undoing = rounds_.release<UndoRound>(claim, grant->token, grant);
         if (const auto [count, holder] = most_named_holder(round.ballots);
-            count > scheduler_.size() - round.tally.quorum())
-            undoing->undoes = Obstruction{Obstructions::digest_of(claim), holder};
-        scheduler_.submit(std::move(undoing));
+            count > scheduler_.size() - round.tally.quorum()) {
+            undoing->attempt = {Obstructions::digest_of(claim), holder};
+            undoing->cache = &obstructions_;
+        }
+        scheduler_.submit(undoing);
     }
 
     /// Returns true if the votes are split, and no later attempt will settle that.
@@ -452,33 +339,6 @@ class Algorithm {
         return advised(scheduler_, round, attempt_failure(reason, claim, round.ballots, reports(round)));
     }
 
-    // ---- helpers of extend() -----------------------------------------------------------------------
-
-    /// Applies the verdict to the lease.
-    [[nodiscard]] Result<void> end_extension(const LeasePtr& lease, const Extension& extension,
-                                             const RoundPtr& round, Verdict verdict) {
-        REDLOCK_ASSERT(scheduler_.is_driver());
-        if (verdict == Verdict::success) lease->keys->confirm_raise(round->raise_to);
-        if (lease->end_extension(extension, verdict == Verdict::success, scheduler_.now())) {
-            round->forget_values();
-            lease->keys->last_extension = round->summary;
-            lease->keys->last_extended_at = round->started;
-            round->extended = lease;
-            events_.on_lease_confirmed(lease);
-            return {};
-        }
-        if (round->tally.is_denied()) return revoke(*lease, *round);
-        if (lease->state() == LeaseState::released)
-            return failure_of(errc::lost, *lease, *round, " was released during the extension");
-        return failure_of(verdict == Verdict::cancelled ? errc::cancelled : errc::unknown, *lease, *round);
-    }
-
-    [[nodiscard]] Failure failure_of(errc reason, const Lease& lease, const Round& round,
-                                     const char* what = "") const {
-        return advised(scheduler_, round,
-                       Failure{reason, joined({describe(*lease.claim), what}), reports(round)});
-    }
-
     // ---- helpers of release() ----------------------------------------------------------------------
 
     /// Sends a cancelled release anyway. It takes a slot, so that thousands do not flood the nodes.
@@ -493,6 +353,7 @@ class Algorithm {
     RoundFactory& rounds_;
     LeaseEvents& events_;
     const Reporter* const reporter_;  ///< null without an observer
+    Obstructions obstructions_{scheduler_.options().backlog};
     std::atomic<std::size_t> background_releases_{0};
 };
 

@@ -2,8 +2,10 @@
 // Runs the changes of one lease one at a time (R33).
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <mutex>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -17,6 +19,21 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 struct Change {
     TimePoint deadline{};
     SuspendedPtr in_queue{};  ///< null unless it had to wait
+};
+
+/// One call to extend.
+struct Extension {
+    std::optional<std::chrono::milliseconds> requested_ttl;  ///< empty for a renewal
+    TimePoint requested_at{};
+    Change change{};
+    Patience patience{};
+
+    // Lease::begin_extension() sets the rest.
+    std::chrono::milliseconds ttl{};
+    TimePoint started{};
+    TimePoint new_valid_until{};  ///< applies if a quorum confirms the extension
+    TimePoint valid_until{};      ///< applies while the extension is in progress
+    bool may_shorten = false;
 };
 
 enum class ChangeStart : std::uint8_t {
@@ -47,14 +64,12 @@ class ChangeQueue {
         state_ = State::taken;
     }
 
-    /// The driver must then call next().
-    void leave() noexcept {
+    /// If the caller `resumes_next`, it must then call next(). Otherwise queued changes wait until their
+    /// deadlines.
+    void leave(bool resumes_next) noexcept {
         REDLOCK_ASSERT(is_locked(mutex_) && is_taken());
-        state_ = State::offered;
+        state_ = resumes_next ? State::offered : State::free;
     }
-
-    /// Like leave(), but from any thread. Queued changes then wait until their deadlines.
-    void abandon() noexcept { state_ = State::free; }
 
     // ---- for the driver, without the mutex ---------------------------------------------------------
 

@@ -104,35 +104,16 @@ namespace redlock { inline namespace v0_6 { namespace detail {
                    joined({"the validity of ", describe(claim), " ended while the will was being written"})};
 }
 
-/// Reports a failed adoption or release. The code is errc::lost if a quorum said no.
-[[nodiscard]] inline Failure unconfirmed(const Claim& claim, const Tally& tally,
-                                         std::vector<NodeReport> nodes) {
-    return Failure{tally.is_denied() ? errc::lost : errc::unknown, describe(claim), std::move(nodes)};
-}
-
 /// Reports a call on a lease that was already released.
 [[nodiscard]] inline Failure unlocked_before(const Claim& claim) {
     return Failure{errc::lost, joined({describe(claim), " was already unlocked"})};
 }
 
 /// Reports an extension or a release of a lease that was already lost.
-[[nodiscard]] inline Failure lost_before(const Claim& claim, bool was_revoked) {
-    const std::string name = describe(claim);
-    if (!was_revoked) return Failure{errc::lost, joined({"the validity of ", name, " had ended"})};
+[[nodiscard]] inline Failure lost_before(const Lease& lease) {
+    const std::string name = describe(*lease.claim);
+    if (!lease.was_revoked()) return Failure{errc::lost, joined({"the validity of ", name, " had ended"})};
     return Failure{errc::lost, joined({"a quorum of the nodes no longer has our lock on ", name})};
-}
-
-/// Returns the result of an extension that was not sent. It is a success if the lease already lasts long
-/// enough.
-[[nodiscard]] inline Result<void> unsent_extension(ChangeStart start, const Claim& claim, LeaseState state,
-                                                   bool was_revoked) {
-    if (start == ChangeStart::needless) return {};
-    if (start == ChangeStart::busy) {
-        return Failure{errc::unknown, joined({"another extension of ", describe(claim), " took too long"})};
-    }
-    if (state == LeaseState::released)
-        return Failure{errc::lost, joined({describe(claim), " was already released"})};
-    return lost_before(claim, was_revoked);
 }
 
 [[nodiscard]] inline Failure after_fork() {

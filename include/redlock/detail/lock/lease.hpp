@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The state of a held lock: its resources, token, fencing tokens and validity.
+// One holder's state of a lock: whether it is held, and until when.
 #pragma once
 
 #include <algorithm>
@@ -18,16 +18,13 @@
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/lock/change_queue.hpp"
-#include "redlock/detail/lock/extension.hpp"
-#include "redlock/detail/lock/reader_group.hpp"
+#include "redlock/detail/lock/grant.hpp"
 #include "redlock/detail/lock/renewal_state.hpp"
-#include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/claim.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
-#include "redlock/token.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
@@ -39,103 +36,79 @@ enum class LeaseState : std::uint8_t { held, lost, released };
 /// Where a lease comes from: the nodes, or another holder in this process.
 enum class Origin : std::uint8_t { granted, passed_on, joined };
 
-/// The holder's threads, the driver and the renewer share a lease. Thread-safe.
+/// What a share() makes of a lease.
+struct AsReader final : Counted {
+    explicit AsReader(const Claim& writer) {
+        auto reader = make_ref<Claim>(writer);
+        reader->modes.assign(writer.resources.size(), '1');
+        claim = std::move(reader);
+    }
+
+    ClaimPtr claim;
+    Numbers fences;
+};
+
+/// One holder's use of a Grant. The holder's threads, the driver and the renewer share it. The base class
+/// belongs to the renewer.
 class Lease : public RenewalState {
    public:
-    using SummaryPtr = Ref<const RoundSummary>;
-
     static constexpr std::int64_t passes_unlimited = std::numeric_limits<std::int64_t>::max();
 
-    Lease(ClaimPtr what, Token proof, Numbers fencing_tokens, const RoundPtr& acquire_round,
-          TimePoint acquired, TimePoint until, std::int64_t passes = 0)
+    /// Creates the first lease of a grant.
+    Lease(ClaimPtr what, const GrantPtr& from, std::int64_t passes = 0)
+        : Lease{std::move(what), from, Origin::granted, from->granted_at, from->granted_until, passes} {}
+
+    Lease(ClaimPtr what, GrantPtr from, Origin how, TimePoint acquired, TimePoint until,
+          std::int64_t passes = 0)
         : claim{std::move(what)},
-          token{std::move(proof)},
-          fences{std::move(fencing_tokens)},
-          passes_left{passes},
-          summary{acquire_round ? acquire_round->summary : nullptr},
-          keys{acquire_round ? acquire_round->keys : nullptr},
-          granted_at{acquired},
+          grant{std::move(from)},
+          origin{how},
           acquired_at{acquired},
-          valid_until_{until} {}
-
-    /// Continues the lease that the previous holder passed on; see pass_on().
-    Lease(const Lease& before, ClaimPtr next_claim, TimePoint now)
-        : claim{std::move(next_claim)},
-          token{before.token},
-          fences{before.fences},
-          passes_left{before.passes_left - 1},
-          summary{before.summary},
-          keys{before.keys},
-          granted_at{before.granted_at},
-          acquired_at{now},
-          origin{Origin::passed_on},
-          held_mark{before.held_mark},  // until it gets its own, so that the count does not dip
-          valid_until_{before.valid_until_} {}
-
-    /// Joins the group of `first`, until `until`; see join().
-    Lease(const Lease& first, ClaimPtr own_claim, TimePoint now, TimePoint until)
-        : claim{std::move(own_claim)},
-          token{first.token},
-          fences{first.fences},
-          summary{first.summary},
-          keys{first.keys},
-          granted_at{first.granted_at},
-          acquired_at{now},
-          origin{Origin::joined},
-          group{first.group},
+          passes_left{passes},
           valid_until_{until} {}
 
     Lease(const Lease&) = delete;
     Lease& operator=(const Lease&) = delete;
     ~Lease() override = default;
 
+    // ---- constant ----------------------------------------------------------------------------------
+
     const ClaimPtr claim;  ///< what the call asked for; see current_claim()
-    const Token token;
-    /// The last fencing token that the acquire reserved for each resource, which is the value in its counter.
-    /// It is empty without fencing.
-    const Numbers fences;
-    /// How many reserved fencing tokens are left for later holders. This holder's is `fences[i] -
-    /// passes_left`.
-    const std::int64_t passes_left = 0;
-    const SummaryPtr summary;  ///< from the acquire; late votes are still added
-    const Ref<KeyRecords> keys;
-    const TimePoint granted_at;   ///< when the granting round started, before its first byte was sent
+    const GrantPtr grant;
+    const Origin origin;
     const TimePoint acquired_at;  ///< when this holder got the lease
-    const Origin origin = Origin::granted;
-    /// Returns the time since the grant arrived, so that far nodes use up nothing of Options::pass_limit.
-    [[nodiscard]] std::chrono::nanoseconds since_grant(TimePoint now) const {
-        return now - granted_at - (summary ? summary->took : std::chrono::nanoseconds{0});
-    }
+    /// How many of the grant's fencing tokens are left for later holders.
+    const std::int64_t passes_left;
 
-    /// The observer counts the lease as held until this is destroyed. Set it before the lease is shared.
-    Ref<const Counted> held_mark;
-    Ref<ReaderGroup> group;               ///< set if other calls may join; set it before the lease is shared
-    std::optional<TimePoint> keep_until;  ///< the end of at_least; set once the caller has the lease
+    // ---- constant once the call has returned the lease; until then only that call uses them --------
 
-    std::optional<Renewal> renewal;  ///< set before the renewer has the lease
-    bool is_asynchronous = false;    ///< its Lock's destructor does not wait; set once
+    std::optional<TimePoint> keep_until;  ///< the end of at_least
+    std::optional<Renewal> renewal;       ///< set it before the renewer has the lease
+    bool is_asynchronous = false;         ///< its Lock's destructor does not wait
+
+    // ---- any thread, unless a function says otherwise ----------------------------------------------
 
     /// Returns this holder's fencing token for a resource.
     [[nodiscard]] std::uint64_t fencing_token(std::size_t resource) const noexcept {
-        if (fences.empty()) return 0;
+        if (grant->fences.empty()) return 0;
         return static_cast<std::uint64_t>(share_ == Share::confirmed ? shared_->fences[resource]
-                                                                     : fences[resource] - passes_left);
+                                                                     : grant->fences[resource] - passes_left);
     }
 
     /// Returns the values in the counters before any raise. They change when a share() is confirmed.
     [[nodiscard]] const Numbers& current_fences() const noexcept {
-        return share_ == Share::confirmed ? shared_->fences : fences;
+        return share_ == Share::confirmed ? shared_->fences : grant->fences;
     }
 
     /// Returns the largest counter that the nodes may have for each resource (R52).
-    [[nodiscard]] Numbers ceilings() const { return keys->ceiling.over(current_fences()); }
+    [[nodiscard]] Numbers ceilings() const { return grant->ceiling.over(current_fences()); }
 
     /// Returns the smallest and the largest of them, or zeros without fencing.
     [[nodiscard]] std::pair<std::int64_t, std::int64_t> ceiling_range() const noexcept {
         const Numbers& values = current_fences();
         if (values.empty()) return {};
         const auto [lowest, highest] = std::minmax_element(values.begin(), values.end());
-        const std::int64_t raised = keys->ceiling.confirmed();
+        const std::int64_t raised = grant->ceiling.confirmed();
         return {std::max(*lowest, raised), std::max(*highest, raised)};
     }
 
@@ -159,7 +132,7 @@ class Lease : public RenewalState {
     [[nodiscard]] TimePoint keys_needed_until() const {
         const std::lock_guard lock{mutex_};
         const TimePoint own = extending_to_.value_or(valid_until_);
-        return group ? last_of(own, group->extended_until) : own;
+        return grant->is_joinable ? last_of(own, grant->extended_until) : own;
     }
 
     /// Returns the validity that is left. Zero or less means that the lease has expired or is not held.
@@ -168,6 +141,8 @@ class Lease : public RenewalState {
         return current_state() == LeaseState::held ? time_until(valid_until_, now)
                                                    : std::chrono::nanoseconds{0};
     }
+
+    [[nodiscard]] bool is_valid_at(TimePoint now) const { return remaining(now).count() > 0; }
 
     /// Returns the ttl for a renewal at `when`, capped so that the validity ends by the limit. Returns
     /// nothing if a renewal would gain no time.
@@ -204,15 +179,13 @@ class Lease : public RenewalState {
         return ChangeStart::begun;
     }
 
-    /// Returns true if the lease now lasts until the extension's end. The driver calls this after the round.
-    bool end_extension(const Extension& extension, bool succeeded, TimePoint now) {
+    /// A quorum has confirmed the extension. Returns false if the lease has ended meanwhile. Driver only.
+    [[nodiscard]] bool confirm_extension(const Extension& extension, TimePoint now) {
         const std::lock_guard lock{mutex_};
-        changes_.leave();
-        extending_to_.reset();
-        if (!succeeded || !is_valid(now)) return false;
+        if (!is_valid(now)) return false;
         REDLOCK_ASSERT(is_no_later(valid_until_, extension.new_valid_until));
         valid_until_ = extension.new_valid_until;
-        if (group) group->extended_until = last_of(group->extended_until, valid_until_);
+        grant->extended_until = last_of(grant->extended_until, valid_until_);
         confirmed_from_ = extension.started;
         failure_.reset();
         return true;
@@ -230,7 +203,7 @@ class Lease : public RenewalState {
         failure_.reset();
     }
 
-    /// These two enclose a share() or a confirmation, which leave the validity as it is.
+    /// Begins a share() or a confirmation, which leave the validity as it is.
     [[nodiscard]] ChangeStart begin_change(const Change& change, TimePoint now) {
         const std::lock_guard lock{mutex_};
         if (!is_valid(now)) return ChangeStart::over;
@@ -238,16 +211,20 @@ class Lease : public RenewalState {
         changes_.enter();
         return ChangeStart::begun;
     }
-    void end_change() noexcept {
+
+    /// See ChangeGuard. If memory ran out during a share(), nobody knows what the nodes have.
+    void end_change(bool resumes_next) noexcept {
         const std::lock_guard lock{mutex_};
-        changes_.leave();
+        if (state_ == LeaseState::held && share_ == Share::pending) grant->revoke(nullptr);
+        extending_to_.reset();
+        changes_.leave(resumes_next);
     }
 
     /// Call it during a change. Returns false if the lease has ended: an adopter may rely on the ceiling.
     [[nodiscard]] bool begin_raise(std::int64_t number, TimePoint now) {
         const std::lock_guard lock{mutex_};
         REDLOCK_ASSERT(changes_.is_taken());
-        if (is_valid(now)) keys->ceiling.propose(number);
+        if (is_valid(now)) grant->ceiling.propose(number);
         return is_valid(now);
     }
 
@@ -259,33 +236,20 @@ class Lease : public RenewalState {
         REDLOCK_ASSERT(changes_.is_taken() && share_ == Share::none);
         shared_ = std::move(as_reader);
         share_ = Share::pending;
-        keys->will.erase();
+        grant->will.erase();
         return true;
     }
 
-    /// Like end_extension(), for a share(). If it has failed, the lease is revoked.
-    bool end_share(bool succeeded, Numbers new_fences, TimePoint now) {
+    /// Like confirm_extension(), for a share().
+    [[nodiscard]] bool confirm_share(Numbers new_fences, TimePoint now) {
         const std::lock_guard lock{mutex_};
-        changes_.leave();
         if (!is_valid(now)) return false;
-        if (!succeeded) {
-            revoke_held();
-            return false;
-        }
         for (std::size_t i = 0; i < new_fences.size(); ++i) {  // what it has read keeps its fencing token
-            if (claim->has_readers() && claim->modes[i] == '1') new_fences[i] = fences[i];
+            if (claim->has_readers() && claim->modes[i] == '1') new_fences[i] = grant->fences[i];
         }
         shared_->fences = std::move(new_fences);
         share_ = Share::confirmed;
         return true;
-    }
-
-    /// Ends a change that ran out of memory before it was sent. If it was a share(), the lease is lost.
-    void abandon_change() noexcept {
-        const std::lock_guard lock{mutex_};
-        if (state_ == LeaseState::held && share_ == Share::pending) revoke_held();
-        extending_to_.reset();
-        changes_.abandon();
     }
 
     [[nodiscard]] bool is_changing() const {
@@ -313,10 +277,12 @@ class Lease : public RenewalState {
                                    TimePoint now, const Options& options) {
         const std::lock_guard lock{mutex_};
         const bool has_stable_ttl = changes_.is_free() && !was_shortened_;
-        if (state_ != LeaseState::held || !has_stable_ttl || passes_left == 0) return nullptr;
+        if (current_state() != LeaseState::held || !has_stable_ttl || passes_left == 0) return nullptr;
         if (share_ != Share::none || (keep_until && !is_no_later(*keep_until, now))) return nullptr;
         if (!suits(time_until(valid_until_, now), asked_for, options)) return nullptr;
-        auto passed = make_ref<Lease>(*this, next_claim, now);
+        auto passed =
+            make_ref<Lease>(next_claim, grant, Origin::passed_on, now, valid_until_, passes_left - 1);
+        passed->held_mark_ = held_mark_;  // until it gets its own, so that the count does not dip
         leave_held(LeaseState::released);
         return passed;
     }
@@ -325,17 +291,17 @@ class Lease : public RenewalState {
     /// lease may have ended.
     [[nodiscard]] LeasePtr join(const ClaimPtr& own_claim, std::chrono::milliseconds asked_for, TimePoint now,
                                 const Options& options) const {
-        const bool is_recent = since_grant(now) < options.pass_limit;
-        if (!is_recent || group->is_revoked) return nullptr;
-        if (!suits(time_until(group->valid_until, now), asked_for, options)) return nullptr;
-        auto joined = make_ref<Lease>(*this, own_claim, now, group->valid_until);
-        return group->join() ? joined : nullptr;
+        const bool is_recent = grant->age(now) < options.pass_limit;
+        if (!is_recent || grant->is_revoked()) return nullptr;
+        if (!suits(time_until(grant->granted_until, now), asked_for, options)) return nullptr;
+        auto joined = make_ref<Lease>(own_claim, grant, Origin::joined, now, grant->granted_until);
+        return grant->readers.join() ? joined : nullptr;
     }
 
     /// Ends the lease if it is valid and other readers use its token, and returns true then.
     [[nodiscard]] bool leave_to_others(TimePoint now) {
         const std::lock_guard lock{mutex_};
-        if (!is_valid(now) || !group->leave_unless_alone()) return false;
+        if (!is_valid(now) || !grant->readers.leave_unless_alone()) return false;
         leave_held(LeaseState::released);
         return true;
     }
@@ -343,13 +309,13 @@ class Lease : public RenewalState {
     /// Returns false if other readers use the token. Otherwise none can join any more.
     [[nodiscard]] bool take_token() {
         const std::lock_guard lock{mutex_};
-        if (group && !has_token_ && state_ != LeaseState::released) has_token_ = group->leave_if_alone();
-        return !group || has_token_;
+        if (!has_token_ && state_ != LeaseState::released) has_token_ = grant->readers.leave_if_alone();
+        return has_token_;
     }
 
     /// Returns true if the lease has ended, but other readers still use its token.
     [[nodiscard]] bool has_left_token() const {
-        if (!group) return false;
+        if (!grant->is_joinable) return false;
         const std::lock_guard lock{mutex_};
         return !has_token_;
     }
@@ -359,7 +325,8 @@ class Lease : public RenewalState {
     /// fencing token in the counter prevents that.
     std::optional<LeaseState> begin_hand_over(TimePoint now) {
         const std::lock_guard lock{mutex_};
-        if (current_state() == LeaseState::held && was_shortened_ && fences.empty()) return std::nullopt;
+        if (current_state() == LeaseState::held && was_shortened_ && grant->fences.empty())
+            return std::nullopt;
         if (state_ == LeaseState::held && share_ == Share::pending) return std::nullopt;
         return end_holding(now);
     }
@@ -368,7 +335,7 @@ class Lease : public RenewalState {
     /// or the counters may be above them.
     [[nodiscard]] bool hands_over_fences() const {
         const std::lock_guard lock{mutex_};
-        return !was_shortened_ && !keys->ceiling.was_raised();
+        return !was_shortened_ && !grant->ceiling.was_raised();
     }
 
     /// Returns false once the lease has ended, and while a share() decides what the nodes have.
@@ -377,25 +344,14 @@ class Lease : public RenewalState {
         return is_valid(now) && share_ != Share::pending;
     }
 
-    /// Marks an expired lease as lost. Returns true if the lease is lost, because it expired or was revoked.
-    /// The renewer triggers lost() if it watches the lease.
+    /// Returns true if the lease has expired or its grant is revoked, and marks it as lost then. The renewer
+    /// triggers lost() if it watches the lease.
     bool expire_if_due(TimePoint now) {
         const std::lock_guard lock{mutex_};
         if (state_ == LeaseState::held && !is_valid(now)) leave_held(LeaseState::lost);
         return state_ == LeaseState::lost;
     }
 
-    /// Ends all leases of the token, because a quorum no longer has it. The renewer triggers lost(). Driver
-    /// only.
-    void revoke(const std::shared_ptr<const Failure>& failure) {
-        const std::lock_guard lock{mutex_};
-        failure_ = failure;
-        if (group && !group->is_revoked) {
-            group->revocation = failure;
-            group->is_revoked = true;
-        }
-        if (state_ == LeaseState::held) revoke_held();
-    }
     [[nodiscard]] bool was_revoked() const {
         const std::lock_guard lock{mutex_};
         return is_revoked();
@@ -420,6 +376,12 @@ class Lease : public RenewalState {
     void report_loss_once(const Report& report) {
         const std::lock_guard lock{mutex_};
         if (!std::exchange(is_loss_reported_, true)) report(is_revoked(), valid_until_, last_failure().get());
+    }
+
+    /// The observer counts the lease as held until `mark` is destroyed.
+    void set_held_mark(Ref<const Counted> mark) noexcept {
+        const std::lock_guard lock{mutex_};
+        held_mark_ = std::move(mark);
     }
 
     /// Returns the source of lost(). It has no stop state until someone asks for the token.
@@ -450,13 +412,13 @@ class Lease : public RenewalState {
     }
 
     [[nodiscard]] bool is_revoked() const noexcept {
-        return was_revoked_ || (state_ == LeaseState::held && group && group->is_revoked);
+        return was_revoked_ || (state_ == LeaseState::held && grant->is_revoked());
     }
     [[nodiscard]] LeaseState current_state() const noexcept {
         return state_ == LeaseState::held && is_revoked() ? LeaseState::lost : state_;
     }
     [[nodiscard]] const std::shared_ptr<const Failure>& last_failure() const noexcept {
-        return group && is_revoked() ? group->revocation : failure_;
+        return is_revoked() ? grant->revocation() : failure_;
     }
 
     void leave_held(LeaseState state) noexcept {
@@ -464,13 +426,8 @@ class Lease : public RenewalState {
         REDLOCK_ASSERT(state == LeaseState::released ||
                        (state == LeaseState::lost && state_ == LeaseState::held));
         was_revoked_ = is_revoked();
-        held_mark.reset();
+        held_mark_.reset();
         state_ = state;
-    }
-
-    void revoke_held() noexcept {
-        leave_held(LeaseState::lost);
-        was_revoked_ = true;
     }
 
     [[nodiscard]] std::optional<std::chrono::milliseconds> useful_renewal_ttl(TimePoint when,
@@ -497,25 +454,28 @@ class Lease : public RenewalState {
     LeaseState end_holding(TimePoint now) {
         const bool is_over = has_passed(valid_until_, now);
         const LeaseState before = current_state();
-        if (group && !has_token_ && before != LeaseState::released) has_token_ = group->leave();
-        if (keys && before != LeaseState::released) keys->will.erase();  // else it may be the next holder's
+        if (before != LeaseState::released) {  // otherwise the grant may be the next holder's
+            if (!has_token_) has_token_ = grant->readers.leave();
+            grant->will.erase();
+        }
         leave_held(LeaseState::released);
         return before == LeaseState::held && is_over ? LeaseState::lost : before;
     }
 
-    mutable std::mutex mutex_;
+    mutable std::mutex mutex_;  ///< guards the rest; see Share for the exception
     LeaseState state_ = LeaseState::held;
     TimePoint valid_until_;
     bool was_shortened_ = false;
-    bool was_revoked_ = false;
+    bool was_revoked_ = false;  ///< the grant was revoked while this lease was held
     bool is_loss_reported_ = false;
-    bool has_token_ = false;  ///< it is the last holder of its group
+    bool has_token_ = !grant->is_joinable;  ///< no other reader uses the token, or can join
     std::atomic<Share> share_{Share::none};
     Ref<AsReader> shared_;
     ChangeQueue changes_{mutex_};
     std::optional<TimePoint> extending_to_;    ///< the end that the extension in progress asks for
     std::optional<TimePoint> confirmed_from_;  ///< when the last confirmed extension began
     std::shared_ptr<const Failure> failure_;
+    Ref<const Counted> held_mark_;
     std::stop_source lost_{std::nostopstate};  ///< created on first use
 };
 

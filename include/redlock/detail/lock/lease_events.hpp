@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// The calls that run upwards from the parts that acquire, renew and release leases.
+// The calls that run upwards from the parts that acquire, extend and release leases.
 #pragma once
 
-#include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/lock/lease.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Locker passes these on to the waiters and the renewer, and Client to its background thread. The
+/// Locker passes these on to waiting/ and renewal/, and Client to its background thread. The
 /// caller holds no mutex. The defaults suit a client that has none of them.
 struct LeaseEvents {
     LeaseEvents() = default;
@@ -16,11 +15,12 @@ struct LeaseEvents {
     LeaseEvents& operator=(const LeaseEvents&) = delete;
     virtual ~LeaseEvents() = default;
 
-    /// A quorum has confirmed an extension or a share(). Driver only.
+    /// A quorum has confirmed an extension or a share(), but other nodes may lack the keys. Driver only.
     virtual void on_lease_confirmed(const LeasePtr& /*lease*/) noexcept {}
-
-    /// A quorum no longer has the lease's token. Driver only.
-    virtual void on_revoked(const Lease& /*lease*/) {}
+    /// A connected node has not granted an extension that no quorum has confirmed yet. Driver only.
+    virtual void on_extension_refused(Grant& /*grant*/) noexcept {}
+    /// The token is lost, and with it all its leases. Driver only.
+    virtual void on_revoked(const Claim& /*claim*/, const Grant& /*grant*/) noexcept {}
     /// An extension has shortened the lease, or a share() has ended.
     virtual void on_lease_cut_short(Lease& /*lease*/) {}
     /// The lease was handed over, or its release was submitted. Later requests follow that release.
@@ -31,18 +31,23 @@ struct LeaseEvents {
 
     /// A waiter was passed this lease, but its call has ended with an exception.
     virtual void on_lease_unclaimed(const LeasePtr& /*lease*/) noexcept {}
-
-    /// A lease is due sooner than Renewer::run_due() said, or a renewal has ended.
-    virtual void on_due_changed() {}
-    /// The renewer has found a lease lost or expiring: trigger this token.
-    virtual void on_must_stop(const std::stop_source& source) { std::stop_source{source}.request_stop(); }
-    /// The renewer asks the repairer to look at a lease, or the watch to look at the nodes.
-    virtual void on_repair_due(const LeasePtr& /*lease*/) {}
-    virtual void on_watch_due(TimePoint /*now*/) {}
-    /// A connected node lacks these keys. Replaces the previous request. Driver only.
-    virtual void request_repair_at(KeyRecords& /*keys*/, TimePoint /*when*/) noexcept {}
     /// A turn is needed at `when`, even if nobody calls. Replaces the previous request. Driver only.
     virtual void request_turn_at(TimePoint /*when*/) noexcept {}
+};
+
+/// An extension or a confirmation. A node that does not grant it may lack the keys.
+struct ExtensionRound final : Round {
+    using Round::Round;
+
+    LeaseEvents* events = nullptr;
+    Grant* grant = nullptr;  ///< Round::keys keeps it alive
+    LeasePtr confirmed;      ///< set once a quorum has confirmed the lease
+
+    void on_vote(Vote vote, bool is_connected) override {
+        if (vote == Vote::granted) return;
+        if (confirmed) return events->on_lease_confirmed(confirmed);
+        if (is_connected) events->on_extension_refused(*grant);
+    }
 };
 
 }}}  // namespace redlock::detail

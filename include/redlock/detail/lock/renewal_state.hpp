@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the renewer keeps in each lease.
+// What renewal/ keeps in each Lease and each Grant.
 #pragma once
 
 #include <chrono>
 #include <optional>
 #include <vector>
 
+#include "redlock/detail/base/list.hpp"
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/base/timers.hpp"
@@ -31,9 +32,24 @@ struct RenewalState : Timer {
     std::optional<TimePoint> renew_at;        ///< empty if a renewal would gain nothing
     std::chrono::nanoseconds retry_pause{0};  ///< 0 unless the last renewal failed
     std::vector<Margin> margins;              ///< those that have not fired
-    Lease* previous = nullptr;                ///< see Holders
+    Lease* previous = nullptr;                ///< see RenewalGroup
     Lease* next = nullptr;
     bool is_late = false;  ///< the observer was notified that the renewal is late
+};
+
+/// The leases of one token that the renewer has. The renewer's mutex guards it.
+struct RenewalGroup {
+    List<Lease> renewed;  ///< the first one repairs the token
+    List<Lease> watched;  ///< those without a Renewal
+    std::optional<TimePoint> repair_at;
+    bool is_renewing = false;
+};
+
+/// What the repairer knows about one token. Driver only.
+struct RepairState {
+    std::chrono::nanoseconds pause{0};  ///< after the last repair, if that was incomplete
+    bool is_running = false;
+    bool is_confirmed = true;  ///< a quorum has granted or extended the lease since the last repair
 };
 
 }}}  // namespace redlock::detail

@@ -80,7 +80,7 @@ class Reporter {
 
     void count_as_held(Lease& lease) const noexcept {
         try {
-            lease.held_mark = make_ref<EventQueue::HeldMark>(queue_);
+            lease.set_held_mark(make_ref<EventQueue::HeldMark>(queue_));
         } catch (const std::exception&) {  // out of memory: the counts leave this lease out
         }
     }

@@ -17,6 +17,7 @@
 #include "redlock/detail/base/sha1.hpp"
 #include "redlock/detail/lock/fences.hpp"
 #include "redlock/detail/lock/lease.hpp"
+#include "redlock/detail/lock/lease_events.hpp"
 #include "redlock/detail/nodes/patience.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/command.hpp"
@@ -75,8 +76,8 @@ struct AttemptTiming {
 /// Builds the round for each step of the algorithm. Thread-safe.
 class RoundFactory {
    public:
-    RoundFactory(const Context& context, const Deadlines& deadlines)
-        : context_{context}, deadlines_{deadlines} {}
+    RoundFactory(const Context& context, const Deadlines& deadlines, LeaseEvents& events)
+        : context_{context}, deadlines_{deadlines}, events_{events} {}
 
     /// Returns the latest end of a round.
     [[nodiscard]] TimePoint end_of(TimePoint started, Patience patience) const {
@@ -85,15 +86,15 @@ class RoundFactory {
 
     /// A lease that was extended beyond the ttl of its acquire has more patience.
     [[nodiscard]] Patience patience_for(const Lease& lease) const {
-        if (!lease.summary) return {};
         const auto left = time_until(lease.valid_until(), context_.now());
-        return {std::max(lease.summary->ttl, std::chrono::floor<std::chrono::milliseconds>(left))};
+        return {std::max(lease.grant->summary->ttl, std::chrono::floor<std::chrono::milliseconds>(left))};
     }
 
     /// Returns a round that starts now, and waits for as long as its patience allows.
-    [[nodiscard]] RoundPtr patient_round(Command&& command, Patience patience) const {
+    template <class AnyRound = Round>
+    [[nodiscard]] Ref<AnyRound> patient_round(Command&& command, Patience patience) const {
         const TimePoint started = context_.now();
-        RoundPtr round = context_.make_round(std::move(command), started, end_of(started, patience));
+        auto round = context_.make_round<AnyRound>(std::move(command), started, end_of(started, patience));
         round->patience = patience;
         return round;
     }
@@ -109,8 +110,9 @@ class RoundFactory {
     void note_fences(const Fences& fences) noexcept { highest_fence_.note(fences); }
 
     /// Until `timing.connect_by`, the round is deferred if a quorum is still connecting.
-    [[nodiscard]] RoundPtr acquire(const Claim& claim, const Token& token, const Attempt& attempt,
+    [[nodiscard]] RoundPtr acquire(const Claim& claim, const GrantPtr& grant, const Attempt& attempt,
                                    const AttemptTiming& timing) const {
+        const Token& token = grant->token;
         const Options& options = context_.options();
         const std::chrono::milliseconds ttl = attempt.ttl;
         const TimePoint started = context_.now();  // [8] before the first byte is sent
@@ -131,7 +133,7 @@ class RoundFactory {
         round->wait_for = attempt.is_last ? WaitFor::holder_or_split : WaitFor::quorum;
         set_key_lifetime(*round, ttl);
         reconnect_in_time(*round, ttl);
-        round->keys = new_records();
+        round->keys = grant;
         if (!has_passed(timing.connect_by, started)) round->if_unconnected = IfUnconnected::defer;
         return round;
     }
@@ -164,8 +166,8 @@ class RoundFactory {
         return commit;
     }
 
-    [[nodiscard]] RoundPtr extend(const Lease& lease, const Extension& extension) const {
-        RoundPtr round = extension_round(lease, extension.ttl, extension.may_shorten);
+    [[nodiscard]] Ref<ExtensionRound> extend(const Lease& lease, const Extension& extension) const {
+        auto round = extension_round(lease, extension.ttl, extension.may_shorten);
         round->patience = extension.patience;
         round->deadline = first_of(extension.change.deadline, extension.valid_until);
         reconnect_in_time(*round, extension.ttl);
@@ -179,18 +181,19 @@ class RoundFactory {
 
     /// Restores the keys until the end of the lease's validity. The caller picks the nodes. Driver only.
     [[nodiscard]] RoundPtr put_back(const Lease& lease) const {
-        RoundPtr round =
-            hold_round(Command::Kind::put_back, lease, lease.token, ttl_for(lease.keys_needed_until()));
-        round->keys = lease.keys;
+        RoundPtr round = hold_round(Command::Kind::put_back, lease, lease.grant->token,
+                                    ttl_for(lease.keys_needed_until()));
+        round->keys = lease.grant;
         round->wait_for = WaitFor::all;
-        round->is_repair = true;
+        round->measures_distance = false;
         return round;
     }
 
     /// Removes what a failed attempt was granted. Waiters for permits are in the queue of every node, so a
     /// notice would make them wake each other over a permit that a bare quorum holds.
-    [[nodiscard]] RoundPtr release(const Claim& claim, const Token& token, Ref<KeyRecords> keys) const {
-        RoundPtr round = patient_round(
+    template <class AnyRound = Round>
+    [[nodiscard]] Ref<AnyRound> release(const Claim& claim, const Token& token, Ref<KeyRecords> keys) const {
+        auto round = patient_round<AnyRound>(
             claim.has_readers() ? leave_command(claim, token) : release_command(claim, token, !claim.pool),
             {});
         round->keys = std::move(keys);
@@ -203,21 +206,21 @@ class RoundFactory {
         std::chrono::milliseconds rest{0};
         if (lease.keep_until) rest = ttl_until(*lease.keep_until);
         const bool is_plain = !claim.has_readers() && rest.count() == 0;
-        RoundPtr round = patient_round(
-            is_plain ? release_command(claim, lease.token) : leave_command(claim, lease.token, rest),
-            patience_for(lease));
-        round->keys = lease.keys;
+        RoundPtr round = patient_round(is_plain ? release_command(claim, lease.grant->token)
+                                                : leave_command(claim, lease.grant->token, rest),
+                                       patience_for(lease));
+        round->keys = lease.grant;
         return round;
     }
 
     /// Turns a writer into a reader.
     [[nodiscard]] RoundPtr share(const Lease& lease) const {
         const std::int64_t proposal = highest_fence_.proposal(context_.clock().wall_us(), 1);
-        RoundPtr round =
-            patient_round(share_command(*lease.claim, lease.token, counter_ttl(), proposal, lease.ceilings()),
-                          patience_for(lease));
-        round->keys = lease.keys;
-        round->granted_by = lease.summary;
+        RoundPtr round = patient_round(
+            share_command(*lease.claim, lease.grant->token, counter_ttl(), proposal, lease.ceilings()),
+            patience_for(lease));
+        round->keys = lease.grant;
+        round->granted_by = lease.grant->summary;
         return round;
     }
 
@@ -225,13 +228,13 @@ class RoundFactory {
     [[nodiscard]] RoundPtr copy(const Lease& lease, const Token& token) const {
         RoundPtr round = hold_round(Command::Kind::put_back, lease, token, ttl_for(lease.valid_until()));
         round->if_unconnected = IfUnconnected::extend_deadline;
-        round->keys = new_records();
+        round->keys = make_ref<KeyRecords>(context_.size());
         return round;
     }
 
     /// Asks whether the nodes still have the lease. It gains no time, except on a node that has missed an
     /// extension. Driver only.
-    [[nodiscard]] RoundPtr confirm(const Lease& lease) const {
+    [[nodiscard]] Ref<ExtensionRound> confirm(const Lease& lease) const {
         return extension_round(lease, ttl_for(lease.keys_needed_until()), false);
     }
 
@@ -244,15 +247,14 @@ class RoundFactory {
     }
 
     /// Builds the first extension of an adopted token.
-    [[nodiscard]] RoundPtr extend_adopted(const Claim& claim, const Token& token,
+    [[nodiscard]] RoundPtr extend_adopted(const Claim& claim, const GrantPtr& grant,
                                           std::chrono::milliseconds ttl, const Fences& fences) const {
         const auto build = claim.has_readers() ? reader_hold_command : hold_command;
-        RoundPtr round = patient_round(
-            build(Command::Kind::extend, claim, token, ttl, counter_ttl(), fences, false, 0), {ttl});
-        round->wait_for = WaitFor::quorum_or_denial;
+        const auto round = patient_round<ExtensionRound>(
+            build(Command::Kind::extend, claim, grant->token, ttl, counter_ttl(), fences, false, 0), {ttl});
+        set_extended(*round, grant);
         set_key_lifetime(*round, ttl);
         reconnect_in_time(*round, ttl);
-        round->keys = new_records();
         return round;
     }
 
@@ -271,28 +273,36 @@ class RoundFactory {
         return with_slack(context_.options().fence_ttl, wall_us);
     }
 
-    [[nodiscard]] RoundPtr hold_round(Command::Kind kind, const Lease& lease, const Token& token,
-                                      std::chrono::milliseconds ttl, bool exactly = false,
-                                      std::int64_t raise_to = 0) const {
+    template <class AnyRound = Round>
+    [[nodiscard]] Ref<AnyRound> hold_round(Command::Kind kind, const Lease& lease, const Token& token,
+                                           std::chrono::milliseconds ttl, bool exactly = false,
+                                           std::int64_t raise_to = 0) const {
         const Claim& claim = lease.current_claim();
         const auto build = claim.has_readers() ? reader_hold_command : hold_command;
         Command command = build(kind, claim, token, ttl, counter_ttl(), lease.ceilings(), exactly, raise_to);
-        RoundPtr round = patient_round(std::move(command), patience_for(lease));
+        auto round = patient_round<AnyRound>(std::move(command), patience_for(lease));
         set_key_lifetime(*round, ttl);
         return round;
     }
 
     /// Every extension carries a raise that is pending, because some nodes may have its number already.
-    [[nodiscard]] RoundPtr extension_round(const Lease& lease, std::chrono::milliseconds ttl,
-                                           bool exactly) const {
-        const std::int64_t raise_to = lease.keys->ceiling.pending();
-        RoundPtr round = hold_round(Command::Kind::extend, lease, lease.token, ttl, exactly, raise_to);
+    [[nodiscard]] Ref<ExtensionRound> extension_round(const Lease& lease, std::chrono::milliseconds ttl,
+                                                      bool exactly) const {
+        const std::int64_t raise_to = lease.grant->ceiling.pending();
+        auto round = hold_round<ExtensionRound>(Command::Kind::extend, lease, lease.grant->token, ttl,
+                                                exactly, raise_to);
         round->raise_to = raise_to;
         round->may_shorten = exactly;
-        round->keys = lease.keys;
-        round->granted_by = lease.summary;
-        round->wait_for = WaitFor::quorum_or_denial;
+        round->granted_by = lease.grant->summary;
+        set_extended(*round, lease.grant);
         return round;
+    }
+
+    void set_extended(ExtensionRound& round, const GrantPtr& grant) const noexcept {
+        round.keys = grant;
+        round.grant = grant.get();
+        round.events = &events_;
+        round.wait_for = WaitFor::quorum_or_denial;
     }
 
     [[nodiscard]] std::chrono::milliseconds ttl_for(TimePoint end) const {
@@ -317,10 +327,9 @@ class RoundFactory {
         round.reconnect_within = std::max(ttl / 4, std::chrono::milliseconds{100});
     }
 
-    [[nodiscard]] Ref<KeyRecords> new_records() const { return make_ref<KeyRecords>(context_.size()); }
-
     const Context& context_;
     const Deadlines& deadlines_;
+    LeaseEvents& events_;
     const std::string owner_ = owner_in_token(context_.options().owner);
     HighestFence highest_fence_{context_.options().fence_ttl};
 };

@@ -14,8 +14,8 @@
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/engine/slot.hpp"
 #include "redlock/detail/lock/algorithm.hpp"
-#include "redlock/detail/lock/change_guard.hpp"
 #include "redlock/detail/lock/commit.hpp"
+#include "redlock/detail/lock/extender.hpp"
 #include "redlock/detail/lock/failures.hpp"
 #include "redlock/detail/lock/fences.hpp"
 #include "redlock/detail/lock/lease.hpp"
@@ -31,11 +31,12 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 template <class = Lazy>
 class Sharing {
    public:
-    Sharing(Scheduler& scheduler, RoundFactory& rounds, Algorithm<>& algorithm, LeaseEvents& events,
-            const Reporter* reporter)
+    Sharing(Scheduler& scheduler, RoundFactory& rounds, Algorithm<>& algorithm, Extender<>& extender,
+            LeaseEvents& events, const Reporter* reporter)
         : scheduler_{scheduler},
           rounds_{rounds},
           algorithm_{algorithm},
+          extender_{extender},
           events_{events},
           reporter_{reporter} {}
 
@@ -48,8 +49,8 @@ class Sharing {
             co_return Failure{errc::invalid_argument,
                               joined({describe(claim), " is a permit, which cannot be shared"})};
         if (claim.only_reads()) {
-            const bool is_held = lease->remaining(scheduler_.now()).count() > 0;
-            co_return algorithm_.unsent(is_held ? ChangeStart::needless : ChangeStart::over, *lease);
+            const bool is_held = lease->is_valid_at(scheduler_.now());
+            co_return extender_.unsent(is_held ? ChangeStart::needless : ChangeStart::over, *lease);
         }
         Slot slot = Slot::for_lease(scheduler_, call, Lane::extensions, lease->valid_until(), claim);
         if (co_await slot == Verdict::cancelled) co_return Failure{errc::cancelled, describe(claim)};
@@ -58,74 +59,62 @@ class Sharing {
         const auto begin = [&] { return lease->begin_change(change, scheduler_.now()); };
         ChangeStart start = begin();
         if (start == ChangeStart::busy) start = co_await begin_in_order(scheduler_, *lease, change, begin);
-        if (start != ChangeStart::begun) co_return algorithm_.unsent(start, *lease);
+        if (start != ChangeStart::begun) co_return extender_.unsent(start, *lease);
 
         // A cancelled round would cost the lease, so from here on the call runs to its end.
-        ChangeGuard guard{scheduler_, *lease};
+        const ChangeGuard guard{scheduler_, *lease};
         const auto as_reader = make_ref<AsReader>(claim);
         std::optional<Result<void>> unsent = co_await prepare(lease, change.deadline);
-        if (!unsent && !lease->begin_share(as_reader, scheduler_.now()))
-            unsent = algorithm_.unsent(ChangeStart::over, *lease);
-        if (unsent) {
-            guard.was_sent = true;
-            lease->end_change();
-            if (lease->was_revoked()) algorithm_.check_lost(*lease);
-            co_return *std::move(unsent);
-        }
+        if (lease->was_revoked()) extender_.report_if_lost(*lease);
+        if (unsent) co_return *std::move(unsent);
+        if (!lease->begin_share(as_reader, scheduler_.now()))
+            co_return extender_.unsent(ChangeStart::over, *lease);
         RoundPtr round = rounds_.share(*lease);
         const RoundPtr first = round;
-        Verdict verdict = co_await scheduler_.verdict_of(round, nullptr);
+        const Verdict verdict = co_await scheduler_.verdict_of(round, nullptr);
         Fences fences = agreed_fences(round->ballots, claim.counter_count());
-        if (needs_commit(verdict, claim, fences)) {
-            verdict = co_await commit_largest(scheduler_, rounds_, *as_reader->claim, lease->token, round,
-                                              fences, nullptr);
-        }
-        const auto failure = [&] {
-            return Failure{errc::lost, joined({describe(claim), " could not be shared"}),
-                           scheduler_.nodes().reports(round->ballots)};
-        };
-        if (verdict != Verdict::success) lease->note_failure(std::make_shared<const Failure>(failure()));
-        if (verdict != Verdict::success && lease->remaining(scheduler_.now()).count() > 0)
-            static_cast<void>(algorithm_.revoke(*lease, *round));
-        guard.was_sent = true;
+        if (needs_commit(verdict, claim, fences))
+            co_await commit_largest(scheduler_, rounds_, *as_reader->claim, lease->grant->token, round,
+                                    fences, nullptr);
         rounds_.note_fences(fences);
-        const bool is_shared =
-            lease->end_share(verdict == Verdict::success, std::move(fences), scheduler_.now());
+
+        const auto if_unknown = lease->is_valid_at(scheduler_.now()) ? IfUnknown::revoke : IfUnknown::keep;
+        const Result<void> result = extender_.apply_verdict(claim, *lease->grant, *round, if_unknown);
+        if (!result) lease->note_failure(std::make_shared<const Failure>(result.error()));
+        const bool is_shared = result && lease->confirm_share(std::move(fences), scheduler_.now());
         events_.on_lease_cut_short(*lease);
-        if (is_shared) {
-            if (reporter_) reporter_->on_shared(*lease, asked);
-            note_missed(*lease, *first);
-            events_.on_lease_confirmed(lease);
-            co_return Result<void>{};
+        if (!is_shared) {
+            extender_.report_if_lost(*lease);
+            co_return Failure{errc::lost, joined({describe(claim), " could not be shared"}),
+                              scheduler_.reports(round->ballots)};
         }
-        algorithm_.check_lost(*lease);
-        co_return failure();
+        if (reporter_) reporter_->on_shared(*lease, asked);
+        note_missed(*lease, *first);
+        events_.on_lease_confirmed(lease);
+        co_return Result<void>{};
     }
 
     /// Hands over a lease whose token other readers use. The adopter would release that token under them, so
-    /// it gets a new one (R48). If no quorum confirms that, this returns nothing, and the lease stays.
+    /// it gets a new one (R48). If no quorum confirms that, this returns nothing.
     Task<std::optional<Token>> hand_over(LeasePtr lease) {
-        if (lease->remaining(scheduler_.now()).count() <= 0) {
+        if (!lease->is_valid_at(scheduler_.now())) {
             static_cast<void>(co_await algorithm_.release(lease, IfUnconnected::send, nullptr));
             co_return std::nullopt;
         }
         Token own = rounds_.fresh_token();
         const RoundPtr round = rounds_.copy(*lease, own);
         const Verdict copied = co_await scheduler_.verdict_of(round, nullptr);
-        Verdict verdict = copied;
+        bool is_copied = copied == Verdict::success;
         // A copy must not bring back a lock that was lost, and a no to it may mean that a writer has the
         // lock.
-        if (copied == Verdict::success || round->tally.denied() > 0) {
+        if (is_copied || round->tally.denied() > 0) {
             const RoundPtr check = rounds_.confirm(*lease);
-            const Verdict confirmed = co_await scheduler_.verdict_of(check, nullptr);
-            if (confirmed == Verdict::success) lease->keys->confirm_raise(check->raise_to);
-            if (confirmed != Verdict::success) verdict = confirmed;
-            if (check->tally.is_denied()) static_cast<void>(algorithm_.revoke(*lease, *check));
+            co_await scheduler_.verdict_of(check, nullptr);
+            if (!extender_.apply_verdict(*lease->claim, *lease->grant, *check)) is_copied = false;
         }
         const TimePoint now = scheduler_.now();
-        const LeaseState before = verdict == Verdict::success || lease->was_revoked()
-                                      ? lease->begin_release(now)
-                                      : LeaseState::released;
+        const LeaseState before =
+            is_copied || lease->was_revoked() ? lease->begin_release(now) : LeaseState::released;
         if (before != LeaseState::held) scheduler_.submit(rounds_.release(*lease->claim, own, round->keys));
         if (before == LeaseState::released) co_return std::nullopt;
         if (!lease->has_left_token()) {  // the others have left meanwhile
@@ -158,15 +147,13 @@ class Sharing {
         exclude_non_voters(*round);
         bool is_sure = round->tally.pending() == scheduler_.size() && round->raise_to == 0;
         for (std::size_t i = 0; i < scheduler_.size(); ++i)
-            is_sure = is_sure && !lease->keys->presence.has_said_no(i);
+            is_sure = is_sure && !lease->grant->presence.has_said_no(i);
         if (is_sure) co_return std::nullopt;
         if (round->tally.may_reach_quorum()) {
-            const Verdict verdict = co_await scheduler_.verdict_of(round, nullptr);
-            if (verdict == Verdict::success) {
-                lease->keys->confirm_raise(round->raise_to);
-                co_return std::nullopt;
-            }
-            if (round->tally.is_denied()) co_return Result<void>{algorithm_.revoke(*lease, *round)};
+            co_await scheduler_.verdict_of(round, nullptr);
+            Result<void> confirmed = extender_.apply_verdict(*lease->claim, *lease->grant, *round);
+            if (confirmed) co_return std::nullopt;
+            if (confirmed.error() == errc::lost) co_return confirmed;
         }
         co_return Result<void>{Failure{errc::unreachable,
                                        joined({describe(*lease->claim), " was not shared, and still writes"}),
@@ -187,13 +174,14 @@ class Sharing {
     static void note_missed(const Lease& lease, const Round& share) noexcept {
         for (std::size_t i = 0; i < share.ballots.size(); ++i) {
             const Vote vote = share.ballots[i].vote;
-            if (vote != Vote::granted && vote != Vote::pending) lease.keys->presence.on_no(i, share.started);
+            if (vote != Vote::granted && vote != Vote::pending) lease.grant->presence.on_no(i, share.started);
         }
     }
 
     Scheduler& scheduler_;
     RoundFactory& rounds_;
     Algorithm<>& algorithm_;
+    Extender<>& extender_;
     LeaseEvents& events_;
     const Reporter* const reporter_;  ///< null without an observer
 };

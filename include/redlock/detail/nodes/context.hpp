@@ -36,8 +36,9 @@ class Context {
     /// Returns the number of nodes.
     [[nodiscard]] std::size_t size() const noexcept { return size_; }
 
-    [[nodiscard]] RoundPtr make_round(Command&& command, TimePoint started, TimePoint deadline) const {
-        return make_ref<Round>(std::move(command), size_, started, deadline);
+    template <class AnyRound = Round>
+    [[nodiscard]] Ref<AnyRound> make_round(Command&& command, TimePoint started, TimePoint deadline) const {
+        return make_ref<AnyRound>(std::move(command), size_, started, deadline);
     }
 
     /// Returns a random number from 0 to 1, for jitter.

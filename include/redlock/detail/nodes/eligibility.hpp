@@ -150,7 +150,7 @@ class Eligibility {
 
     /// Returns why the node must not give fencing tokens or grant an acquire, if it must not. Reads the clock
     /// only if a quarantine is configured. A quarantine ends only when every reading of the clock says so,
-    /// because other clocks measure the holders' leases.
+    /// because other clocks measure the keys' ttl.
     [[nodiscard]] std::optional<Quarantine> quarantine(const ClockBase& clock) const {
         if (!is_identified_)
             return Quarantine{"it seems to have restarted, which the sentinels must confirm",

@@ -42,7 +42,7 @@ class EventQueue final : public Counted {
 
     void add_waiting(int change) noexcept { waiting_.fetch_add(static_cast<std::size_t>(change)); }
 
-    /// Counts one lease as held for as long as it exists.
+    /// Counts one lock as held for as long as it exists.
     class HeldMark final : public Counted {
        public:
         explicit HeldMark(Ref<EventQueue> queue) : queue_{std::move(queue)} {
@@ -57,7 +57,7 @@ class EventQueue final : public Counted {
         HeldMark& operator=(const HeldMark&) = delete;
         ~HeldMark() override {
             --queue_->held_;
-            // A forked child destroys its leases too, and may have inherited a locked mutex.
+            // A forked child destroys its locks too, and may have inherited a locked mutex.
             if (!queue_->wants_status_ || queue_->fork_mark_.is_forked()) return;
             const std::lock_guard lock{queue_->mutex_};
             queue_->held_since_.erase(since_);
@@ -259,7 +259,7 @@ class EventQueue final : public Counted {
     std::condition_variable changed_;
     std::vector<Delivery> queue_;
     std::size_t missed_ = 0;
-    std::list<Instant> held_since_;  ///< when each held lease began, oldest first
+    std::list<Instant> held_since_;  ///< when each held lock began, oldest first
     std::vector<StatusEvent::Node> nodes_;
     Instant next_status_{};
     bool is_idle_ = false;  ///< the thread waits until it is notified

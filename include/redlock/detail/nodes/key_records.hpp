@@ -12,23 +12,19 @@
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
-#include "redlock/detail/nodes/ceiling.hpp"
 #include "redlock/detail/nodes/presence.hpp"
-#include "redlock/detail/nodes/upkeep.hpp"
-#include "redlock/detail/nodes/will_entry.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// What a lease keeps of a round. The rest of the round is freed.
+/// The part of a round that is kept after its end.
 struct RoundSummary final : Counted {
     explicit RoundSummary(std::size_t node_count) : ballots(node_count) {}
 
     Ballots ballots;
     std::chrono::milliseconds ttl{0};   ///< what the round asked for
-    std::chrono::nanoseconds drift{0};  ///< how far the clocks may differ by the end of the lease
-    std::chrono::nanoseconds took{0};   ///< how long the acquisition took
+    std::chrono::nanoseconds drift{0};  ///< how far the clocks may differ by the end of that ttl
 };
 
 /// A node's current or most recent connection.
@@ -37,35 +33,26 @@ struct Link {
     TimePoint since{};  ///< when it came up; requests on earlier connections cannot run after this (R20)
 };
 
-/// Tracks the keys of one token, with one record per node. All rounds of the token share it. Driver only.
+/// Tracks the keys of one token, with one record per node. All rounds of the token share it.
 ///
 /// A reply that may have created or extended the keys raises the record, however late it arrives. An
 /// unanswered request may run at any time, until it is answered or a new connection replaces the one that it
 /// was sent on. A confirmed release clears the record.
-class KeyRecords final : public Counted {
+class KeyRecords : public Counted {
    public:
     explicit KeyRecords(std::size_t node_count) : presence{node_count}, records_(node_count) {}
 
-    /// Set by the release or the hand-over: no request may create keys any more. Any thread may set it.
+    // ---- any thread --------------------------------------------------------------------------------
+
+    /// Set by the release or the hand-over: no request may create keys any more.
     std::atomic<bool> is_unwanted{false};
-    /// Set while a call of LeaseEvents::on_release_answered() is due.
-    std::atomic<bool> is_release_unanswered{false};
 
-    Ceiling ceiling;
+    // ---- driver only -------------------------------------------------------------------------------
+
     Presence presence;
-    WillEntry will;
-    Holders holders;
-    RepairState repair;
-    /// The votes on the last extension that a quorum confirmed, if any (R35).
-    Ref<const RoundSummary> last_extension;
-    TimePoint last_extended_at{};  ///< when that extension was sent
-
-    /// A quorum has confirmed a raise. Only now may the will have its number: until then an adopter may draw
-    /// a smaller one (R62).
-    void confirm_raise(std::int64_t number) noexcept {
-        ceiling.confirm(number);
-        will.raise(number);
-    }
+    Ref<const RoundSummary> last_extension;  ///< the last one that a quorum confirmed, if any (R35)
+    TimePoint last_extended_at{};            ///< when it was sent
+    std::uint64_t suspicions_at_quorum = 0;  ///< Nodes::suspicions() when a quorum last confirmed the keys
 
     /// Records a request that creates or extends keys. They expire `lifetime` after it runs.
     void on_sent(std::size_t node, const Link& link, std::chrono::nanoseconds lifetime) {

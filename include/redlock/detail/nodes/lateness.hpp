@@ -57,7 +57,7 @@ class Lateness {
 
    private:
     [[nodiscard]] static bool is_of_call(const Round& round) noexcept {
-        return !round.is_repair &&
+        return round.measures_distance &&
                (!round.patience->waits_out_stalls || round.command.kind() != Command::Kind::extend);
     }
 

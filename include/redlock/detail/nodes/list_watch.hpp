@@ -27,8 +27,9 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// An announcement outlasts every lease that we asked the node for. It follows the request that would outlast
-/// the previous one, in the same write, so a client that takes no locks announces nothing. Driver only.
+/// An announcement outlasts every key that we asked the node to set. It follows the request that would
+/// outlast the previous one, in the same write, so a client that takes no locks announces nothing. Driver
+/// only.
 class ListWatch {
    public:
     ListWatch(const Context& context, std::vector<Node>& nodes)

@@ -72,7 +72,7 @@ class NodeReporter {
     /// A connected node counts as down from a refusal until it votes on a later request. An error about one
     /// key's value, or about the script cache, says nothing about the node.
     void on_answer(const Round& round, const Ballot& answer) {
-        if (!server_ || !round.traits().asks_for_lease) return;
+        if (!server_ || !round.traits().holds_keys) return;
         if (answer.vote == Vote::refused) {
             for (const std::string_view code : {"FOREIGN", "WRONGTYPE", "NOSCRIPT"}) {
                 if (has_code(answer.text, code)) return;

@@ -16,17 +16,16 @@
 #include "redlock/detail/base/hash.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/time_point.hpp"
-#include "redlock/detail/nodes/backlog_shares.hpp"
 #include "redlock/detail/nodes/context.hpp"
 #include "redlock/detail/nodes/deadlines.hpp"
 #include "redlock/detail/nodes/list_watch.hpp"
 #include "redlock/detail/nodes/node.hpp"
 #include "redlock/detail/nodes/node_owner.hpp"
 #include "redlock/detail/nodes/nodes_events.hpp"
-#include "redlock/detail/nodes/obstructions.hpp"
 #include "redlock/detail/nodes/own_clock.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/nodes/transport.hpp"
+#include "redlock/detail/protocol/backlog_shares.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/result.hpp"
 
@@ -35,8 +34,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// Driver only.
 class Nodes final : private NodeOwner {
    public:
-    Nodes(const Context& context, NodesEvents& events)
-        : obstructions{context.options().backlog}, context_{context}, events_{events} {
+    Nodes(const Context& context, NodesEvents& events) : context_{context}, events_{events} {
         NodeOwner& owner = *this;
         nodes_.reserve(context.size());
         for (std::size_t i = 0; i < context.size(); ++i) nodes_.emplace_back(context, owner, i);
@@ -44,7 +42,6 @@ class Nodes final : private NodeOwner {
     Nodes(const Nodes&) = delete;
     Nodes& operator=(const Nodes&) = delete;
 
-    Obstructions obstructions;  ///< any thread may use it
     /// Slow answers then do not raise a round trip, or the window would keep growing on its own queue (R53).
     bool has_own_queue = false;
 
@@ -94,7 +91,7 @@ class Nodes final : private NodeOwner {
         if (round.verdict == Verdict::success) {
             ++successful_rounds_;
             deadlines_.lateness.on_success(round);
-            if (round.keys && round.traits().asks_for_lease) round.keys->repair.suspicions = suspicions();
+            if (round.keys && round.traits().holds_keys) round.keys->suspicions_at_quorum = suspicions();
         }
         if (round.verdict != Verdict::timed_out) return;
         deadlines_.on_timeout(round);
@@ -198,7 +195,6 @@ class Nodes final : private NodeOwner {
 
     /// The transport is about to report what has arrived by `now`.
     void on_awake(TimePoint now) noexcept { awake_at_ = now; }
-    [[nodiscard]] TimePoint awake_at() const noexcept { return awake_at_; }
 
     /// A poll that began at `time` has ended, so all that had arrived by then is read. A later time proves
     /// nothing, because this process may have been paused after its look at the sockets (R67).
@@ -283,7 +279,7 @@ class Nodes final : private NodeOwner {
             round->decided ? round->verdict == Verdict::timed_out : round->continuation != nullptr;
         deadlines_.on_answer(i, awake_at_ - round->asked_at);
         if (nodes_[i].round_trip.note(round->asked_at, awake_at_,
-                                      was_awaited && !has_own_queue && !round->is_repair))
+                                      was_awaited && !has_own_queue && round->measures_distance))
             deadlines_.on_distance_changed();
         if (!round->decided) ballot.values = answer.values;  // nobody reads late values
         record(i, round, answer.vote, answer.text);
@@ -359,10 +355,7 @@ class Nodes final : private NodeOwner {
         const bool is_first = before == Vote::pending;  // a release may be sent, and answered, again
         if (ballot.text != text) ballot.text = text;    // both are usually empty
         if (round->decided && nodes_[i].reporter) nodes_[i].reporter->on_late_vote(*round, before);
-        if (round->undoes && vote == Vote::granted) obstructions.note(*std::exchange(round->undoes, {}));
-        if (round->command.kind() == Command::Kind::extend && vote != Vote::granted &&
-            (round->extended || nodes_[i].is_up))
-            events_.on_not_extended(*round);
+        round->on_vote(vote, nodes_[i].is_up);
         deadlines_.lateness.on_vote(*round, awake_at_);
         if (round->decided || !is_first) return;
         round->tally.count(vote);
@@ -442,7 +435,7 @@ class Nodes final : private NodeOwner {
     std::vector<RoundPtr> unwritten_;  ///< awaited rounds, until the transport tries to write them
     std::uint64_t successful_rounds_ = 0;
     TimePoint read_until_{};
-    TimePoint awake_at_{};  ///< only for latencies; deadlines and leases read the clock themselves
+    TimePoint awake_at_{};  ///< only for latencies; deadlines read the clock themselves
 };
 
 }}}  // namespace redlock::detail

@@ -15,8 +15,6 @@ struct NodesEvents {
     virtual void on_verdict(Round& round, Verdict verdict) = 0;
     /// The round is to wait until `deadline` instead.
     virtual void on_new_deadline(Round& round, TimePoint deadline) = 0;
-    /// A node has not granted an extension, so it may lack the keys.
-    virtual void on_not_extended(const Round& round) = 0;
     /// A node has a new connection.
     virtual void on_login(std::size_t node) = 0;
     virtual void on_connection_changed() = 0;

@@ -33,8 +33,8 @@ enum class LimitedBy : std::uint8_t {
 
 /// What decides how long a round waits, apart from the options and the distance of the nodes.
 struct Patience {
-    std::chrono::milliseconds ttl = endless;  ///< of the lease that the round is about
-    bool waits_out_stalls = false;            ///< the call has a `wait`, or is a renewal
+    std::chrono::milliseconds ttl = endless;  ///< of the keys that the round is about
+    bool waits_out_stalls = false;            ///< the call has a `wait`, or runs in the background
 
     [[nodiscard]] std::chrono::milliseconds share_of_ttl() const noexcept { return ttl / 10; }
 

@@ -57,7 +57,7 @@ class Presence {
         nodes_[node].fail(has_said_no(node) ? Answer::no : Answer::missed, asked);
     }
 
-    /// Returns true until the request for the lease is answered or lost.
+    /// Returns true until the request that sets the keys is answered or lost.
     [[nodiscard]] bool is_awaited(std::size_t node) const noexcept {
         return nodes_[node].answer == Answer::awaited;
     }

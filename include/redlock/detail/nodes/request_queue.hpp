@@ -45,7 +45,7 @@ class RequestQueue {
         if (others().count == 0) return false;
         for (std::size_t i = 0; i < rounds_.size(); ++i) {
             const Round& round = *rounds_[i];
-            if (!round.traits().asks_for_lease) continue;
+            if (!round.traits().holds_keys) continue;
             REDLOCK_MARK("request_younger_than_round",
                          now - round.started >= time && now - round.asked_at < time);
             return round.age(now) >= time;

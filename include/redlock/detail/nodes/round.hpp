@@ -16,7 +16,6 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/base/timers.hpp"
 #include "redlock/detail/nodes/key_records.hpp"
-#include "redlock/detail/nodes/obstructions.hpp"
 #include "redlock/detail/nodes/patience.hpp"
 #include "redlock/detail/protocol/command.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
@@ -116,7 +115,7 @@ enum class WaitFor : std::uint8_t {
 };
 
 /// One command sent to all nodes. Late votes still go into the ballots, but do not change the verdict.
-struct Round final : Suspended {
+struct Round : Suspended {
     Round(Command&& what, std::size_t node_count, TimePoint start, TimePoint until)
         : Suspended{until, Suspended::Kind::round},
           started{start},
@@ -143,27 +142,26 @@ struct Round final : Suspended {
     LimitedBy limited_by = LimitedBy::call;  ///< set when a round with patience times out
     IfUnconnected if_unconnected = IfUnconnected::send;
     std::optional<std::size_t> arbiter;  ///< the node to ask first; if empty, all are asked at once
-    /// A whole fleet repairs at once. Its queue must not pass for distance, or the windows would keep
-    /// growing.
-    bool is_repair = false;
+    /// False if a whole fleet sends such rounds at once, so that their latency is mostly queueing.
+    bool measures_distance = true;
     bool may_shorten = false;  ///< it is an extension that must not run after a later one
 
     Ref<KeyRecords> keys;                      ///< the keys that the round creates, extends or deletes
     std::chrono::nanoseconds key_lifetime{0};  ///< how long the keys last at least, once the command runs
-    /// The votes that granted the lease which this round extends. A yes does not count if the node's clock
+    /// The votes that granted the keys which this round extends. A yes does not count if the node's clock
     /// has jumped by more than the drift since then, or since KeyRecords::last_extension (R35).
     Ref<const RoundSummary> granted_by;
 
-    /// The lease, once a quorum has confirmed its extension, so that a late no starts a repair.
-    Ref<Counted> extended;
-    std::optional<Obstruction> undoes;  ///< set if it releases an attempt that a holder has denied
-    std::int64_t raise_to = 0;          ///< if a quorum says yes, this is the token's ceiling (R52)
+    std::int64_t raise_to = 0;  ///< unless this is 0, a node that says yes raises its counters to it (R52)
     /// If this is not 0, the round cuts a longer reconnect delay down to it (R22).
     std::chrono::milliseconds reconnect_within{0};
     /// If this is not 0, connections that are silent for this long are replaced (R19).
     std::chrono::nanoseconds silence_limit{0};
 
     Command command;  ///< last, so that its bytes do not separate the fields that each reply reads
+
+    /// The driver calls this for each vote of a node, also after the verdict.
+    virtual void on_vote(Vote /*vote*/, bool /*is_connected*/) {}
 
     /// Returns how long the nodes have had the request by `now`.
     [[nodiscard]] std::chrono::nanoseconds age(TimePoint now) const noexcept {
@@ -190,7 +188,7 @@ struct Round final : Suspended {
     /// Leaves a node out. It counts as a no, so that the round does not take it for one that has failed.
     void skip(std::size_t node) { set_vote(node, Vote::denied); }
 
-    /// Frees the values; a lease keeps only the votes.
+    /// Frees the values of a summary that is kept for its votes.
     void forget_values() noexcept {
         for (Ballot& ballot : ballots) ballot.values.clear();
     }

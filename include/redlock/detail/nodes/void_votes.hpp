@@ -23,8 +23,8 @@ inline void apply_quarantine(const Round& round, const Eligibility& eligibility,
     answer.text = reason->text();
 }
 
-/// A yes does not count if the node's clock has jumped by more than the drift since the lease was granted
-/// or last extended. A no still counts, because the key is gone (R35).
+/// A yes does not count if the node's clock has jumped by more than the drift since the keys were set or
+/// last extended. A no still counts, because the key is gone (R35).
 inline void apply_clock_jump(const Round& round, std::size_t node, const ClockWatch& clock_watch,
                              Ballot& answer) {
     round.ballots[node].clock_jumped = clock_watch.jumped();

@@ -114,8 +114,8 @@ struct CommandTraits {
     ReplyForm reply = ReplyForm::number;
     /// In place of a number, a yes may be an array with this many values.
     std::size_t values_in_yes = 0;
-    /// Its answer shows whether the node is usable for locking.
-    bool asks_for_lease = false;
+    /// It asks to set or extend keys, so its answer shows whether the node is usable for locking.
+    bool holds_keys = false;
     /// It may create a lease's keys, so it is not sent once their release has started.
     bool makes_keys = false;
     /// A node that may have forgotten earlier locks must not run it (R25).
@@ -138,13 +138,13 @@ struct CommandTraits {
 inline constexpr std::array<CommandTraits, 18> command_traits{{
     {.kind = Command::Kind::acquire,
      .reply = ReplyForm::grant,
-     .asks_for_lease = true,
+     .holds_keys = true,
      .makes_keys = true,
      .obeys_quarantine = true,
      .checks_role = true},
     {.kind = Command::Kind::adopt, .reply = ReplyForm::grant, .obeys_quarantine = true, .checks_role = true},
     {.kind = Command::Kind::commit},
-    {.kind = Command::Kind::extend, .values_in_yes = 1, .asks_for_lease = true},
+    {.kind = Command::Kind::extend, .values_in_yes = 1, .holds_keys = true},
     {.kind = Command::Kind::put_back, .reply = ReplyForm::put_back, .makes_keys = true},
     {.kind = Command::Kind::release, .is_release = true, .may_run_late = true},
     {.kind = Command::Kind::peek, .reply = ReplyForm::peek, .checks_role = true},
@@ -157,7 +157,7 @@ inline constexpr std::array<CommandTraits, 18> command_traits{{
     {.kind = Command::Kind::announce, .reply = ReplyForm::text, .may_be_refused = true},
     {.kind = Command::Kind::share, .reply = ReplyForm::grant, .obeys_quarantine = true, .checks_role = true},
     {.kind = Command::Kind::vacancies, .reply = ReplyForm::grant, .obeys_quarantine = true},
-    {.kind = Command::Kind::will, .reply = ReplyForm::grant, .asks_for_lease = true, .may_run_late = true},
+    {.kind = Command::Kind::will, .reply = ReplyForm::grant, .holds_keys = true, .may_run_late = true},
     {.kind = Command::Kind::watch, .is_always_answered = true, .goes_alone = true},
 }};
 

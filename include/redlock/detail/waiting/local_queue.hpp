@@ -15,7 +15,7 @@
 #include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/lock/pools.hpp"
-#include "redlock/detail/nodes/backlog_shares.hpp"
+#include "redlock/detail/protocol/backlog_shares.hpp"
 #include "redlock/detail/waiting/fairness.hpp"
 #include "redlock/detail/waiting/line.hpp"
 #include "redlock/detail/waiting/outage.hpp"
@@ -82,7 +82,7 @@ struct LocalQueue {
     [[nodiscard]] std::optional<TimePoint> held_until(const Waiter& waiter, TimePoint now) const {
         if (held && held->remaining(now).count() > 0) return held->valid_until();
         if (!shared || !waiter.claim->is_exclusive()) return std::nullopt;
-        const TimePoint granted = now + -shared->since_grant(now);
+        const TimePoint granted = now + -shared->grant->age(now);
         const TimePoint end = granted + head_start_for(waiter.budget().attempt_takes);
         return has_passed(granted, waiter.budget().began) || has_passed(end, now) ? std::nullopt
                                                                                   : std::optional{end};

@@ -270,7 +270,7 @@ class LocalQueues {
         Waiter* const next = queue->line.find([&](const Waiter& each) { return each.wants_lease(now); });
         if (next == nullptr || !next->claim->is_passable()) return false;
         if (next->how.at_least.count() > 0) return false;  // the keys may not last that long
-        if (lease.since_grant(now) >= engine_.options().pass_limit) return false;
+        if (lease.grant->age(now) >= engine_.options().pass_limit) return false;
         if (!queue->fairness.may_pass_on(queue->passes, queue->line.size(), now)) return false;
         next->passed_ = lease.pass_on(next->claim, next->how.ttl, now, engine_.options());
         if (!next->passed_) return false;
@@ -293,7 +293,7 @@ class LocalQueues {
         LocalQueue* const queue = table_.find(*lease.claim);
         if (queue == nullptr) return;
         if (queue->held.get() == &lease) queue->forget_held();
-        if (queue->shared && queue->shared->keys == lease.keys) queue->shared.reset();
+        if (queue->shared && queue->shared->grant == lease.grant) queue->shared.reset();
         const bool holds_back = note_release(*queue, lease);
         // The nodes tell the front when the last reader has left.
         if (holds_back || lease.claim->only_reads()) return wake_successor(*queue, lock);
@@ -306,7 +306,7 @@ class LocalQueues {
         Lock lock{mutex_};
         LocalQueue* const queue = rivals ? &table_.find_or_add(*lease.claim) : table_.find(*lease.claim);
         if (queue == nullptr) return;
-        const TimePoint ran = first_of(engine_.now(), sent + lease.summary->took);
+        const TimePoint ran = first_of(engine_.now(), sent + lease.grant->took);
         if (rivals) table_.remember(*queue, ran + tuning::long_interval);
         const bool has_held_back = queue->fairness.on_reply(
             {lease.claim->permit, lease.ceilings(), ran, ran, rivals}, engine_.clock().wall_us());
@@ -317,12 +317,12 @@ class LocalQueues {
 
     /// The lease may end sooner than the next waiter expects. If it has become a reader's, that waiter must
     /// enlist, to keep new readers out.
-    void on_lease_cut_short(const Lease& lease) {
+    void on_lease_cut_short(const Claim& claim, const Grant& grant) {
         if (table_.empty()) return;
         Lock lock{mutex_};
-        LocalQueue* const queue = table_.find(*lease.claim);
-        if (queue == nullptr || queue->held.get() != &lease) return;
-        if (lease.current_claim().only_reads()) queue->forget_held();
+        LocalQueue* const queue = table_.find(claim);
+        if (queue == nullptr || !queue->held || queue->held->grant.get() != &grant) return;
+        if (queue->held->current_claim().only_reads()) queue->forget_held();
         wake_successor(*queue, lock);
     }
 
@@ -377,9 +377,9 @@ class LocalQueues {
         bool was_long = false;
         bool ends_streak = next == nullptr;
         if (next != nullptr && !claim.only_reads()) {
-            const auto held = now - lease.granted_at;
+            const auto held = now - lease.grant->granted_at;
             const bool was_passed_on = lease.origin == Origin::passed_on && !next->claim->only_reads();
-            was_long = was_passed_on || held > tuning::long_lease * lease.summary->took;
+            was_long = was_passed_on || held > tuning::long_lease * lease.grant->took;
             ends_streak = queue.gaps.on_release(held, next->claim->permits, was_passed_on, engine_.options());
             // A front that is in an attempt would take a permit back much later than the gap ends.
             if (ends_streak && claim.pool && queue.gaps.due().count() > 0 && next->place() != Place::front)
@@ -387,7 +387,7 @@ class LocalQueues {
         }
         // After a reader, the nodes keep other readers behind a writer that they have notified (R47).
         HeadStart until_reply{claim.permit, lease.ceilings(), now, now};
-        if (lease.keys->is_release_unanswered && claim.has_queues() && !claim.only_reads())
+        if (lease.grant->is_release_unanswered && claim.has_queues() && !claim.only_reads())
             until_reply.ends = now + engine_.deadlines().round_time();
         if (!queue.fairness.on_release(until_reply, was_long, ends_streak)) return false;
         if (next == nullptr) table_.remember(queue, until_reply.ends);
@@ -400,7 +400,7 @@ class LocalQueues {
     /// No reader joins ahead of a local writer (R48).
     [[nodiscard]] LeasePtr join_group(const LocalQueue& queue, const ClaimPtr& claim,
                                       std::chrono::milliseconds ttl, const Waiter* waiter) noexcept try {
-        if (!queue.shared || !queue.shared->group || !claim->is_joinable()) return nullptr;
+        if (!queue.shared || !queue.shared->grant->is_joinable || !claim->is_joinable()) return nullptr;
         if (queue.line.is_behind_writer(waiter)) return nullptr;
         LeasePtr lease = queue.shared->join(claim, ttl, engine_.now(), engine_.options());
         if (lease && reporter_) reporter_->count_as_held(*lease);

@@ -18,23 +18,36 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/base/timers.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
-#include "redlock/detail/lock/algorithm.hpp"
+#include "redlock/detail/lock/extender.hpp"
 #include "redlock/detail/lock/lease.hpp"
-#include "redlock/detail/lock/lease_events.hpp"
 #include "redlock/detail/lock/reporter.hpp"
-#include "redlock/detail/nodes/backlog_shares.hpp"
+#include "redlock/detail/protocol/backlog_shares.hpp"
 #include "redlock/result.hpp"
 #include "redlock/task.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
+
+/// The calls that run upwards from the renewer. Locker passes them on to the repairer and the watch, and
+/// Client to its background thread. The caller holds no mutex.
+struct RenewerEvents {
+    virtual void on_repair_due(const LeasePtr& lease) = 0;
+    virtual void on_watch_due(TimePoint now) = 0;
+    /// A lease is due sooner than Renewer::run_due() said, or a renewal has ended.
+    virtual void on_due_changed() {}
+    /// A lease is lost or expiring: trigger this token.
+    virtual void on_must_stop(const std::stop_source& source) { std::stop_source{source}.request_stop(); }
+
+   protected:
+    ~RenewerEvents() = default;
+};
 
 /// Keeps the time for all leases. It also tells the repairer and the watch when they are due. Thread-safe.
 /// The mutex is not held during I/O, callbacks or events.
 template <class = Lazy>
 class Renewer {
    public:
-    Renewer(Scheduler& scheduler, Algorithm<>& algorithm, LeaseEvents& events, const Reporter* reporter)
-        : scheduler_{scheduler}, algorithm_{algorithm}, events_{events}, reporter_{reporter} {}
+    Renewer(Scheduler& scheduler, Extender<>& extender, RenewerEvents& events, const Reporter* reporter)
+        : scheduler_{scheduler}, extender_{extender}, events_{events}, reporter_{reporter} {}
 
     /// Triggers lost() when the lease's validity ends, and renews the lease before that if it has a Renewal.
     /// This lasts until the lease is forgotten or lost.
@@ -78,22 +91,22 @@ class Renewer {
     }
 
     /// Makes all leases of the token due, so that their lost() fires.
-    void on_revoked(const KeyRecords& keys) {
+    void on_revoked(const Grant& grant) {
         Lock lock{mutex_};
-        const Holders& holders = keys.holders;
-        if (holders.leases.empty() && holders.unrenewed.empty()) return;
-        for (Lease* each : {holders.leases.first(), holders.unrenewed.first()}) {
+        const RenewalGroup& group = grant.renewal;
+        if (group.renewed.empty() && group.watched.empty()) return;
+        for (Lease* each : {group.renewed.first(), group.watched.first()}) {
             for (; each != nullptr; each = each->next) reschedule(*each);
         }
         wake(lock);
     }
 
-    void repair_at(KeyRecords& keys, TimePoint when) {
+    /// Replaces the time of the token's next repair. Only a token that is renewed has one.
+    void repair_at(Grant& grant, TimePoint when) {
         Lock lock{mutex_};
-        Holders& holders = keys.holders;
-        if (holders.leases.empty()) return;
-        holders.repair_at = when;
-        reschedule(*holders.leases.first());
+        if (grant.renewal.renewed.empty()) return;
+        grant.renewal.repair_at = when;
+        reschedule(*grant.renewal.renewed.first());
         wake(lock);
     }
 
@@ -178,10 +191,14 @@ class Renewer {
         events_.on_due_changed();
     }
 
-    // ---- the holders of a token --------------------------------------------------------------------
+    // ---- the leases of a token ---------------------------------------------------------------------
 
     [[nodiscard]] static bool repairs_token(const Lease& lease) noexcept {
-        return lease.renewal && lease.keys->holders.leases.first() == &lease;
+        return lease.renewal && lease.grant->renewal.renewed.first() == &lease;
+    }
+
+    [[nodiscard]] static List<Lease>& list_of(const Lease& lease) noexcept {
+        return lease.renewal ? lease.grant->renewal.renewed : lease.grant->renewal.watched;
     }
 
     bool insert(const LeasePtr& lease) {
@@ -189,16 +206,15 @@ class Renewer {
         lease->deadline = lease->valid_until();
         leases_.add(lease);
         const TimePoint now = scheduler_.now();
-        Holders& holders = lease->keys->holders;
-        (lease->renewal ? holders.leases : holders.unrenewed).push_back(*lease);
+        list_of(*lease).push_back(*lease);
         if (repairs_token(*lease)) {
             // Under contention, a lock is often granted by a bare quorum. Its keys must reach the other nodes
             // before the first renewal (R12). A lock that is released sooner than this sends nothing.
             const auto wait = std::min<std::chrono::nanoseconds>(scheduler_.deadlines().round_time(),
                                                                  lease->renewal->ttl / 16);
-            lease->keys->holders.repair_at = lease->granted_at + wait;
+            lease->grant->renewal.repair_at = lease->grant->granted_at + wait;
             const std::chrono::milliseconds interval = scheduler_.options().watch_interval;
-            if (tokens_++ == 0 && interval.count() > 0) watch_at_ = lease->granted_at + interval;
+            if (tokens_++ == 0 && interval.count() > 0) watch_at_ = lease->grant->granted_at + interval;
         }
         plan_renewal(*lease, now);
         return true;
@@ -206,17 +222,10 @@ class Renewer {
 
     void remove(Lease& lease) {
         if (!leases_.has(lease)) return;
-        if (lease.renewal) {
-            List<Lease>& others = lease.keys->holders.leases;
-            others.remove(lease);
-            if (!others.empty()) {
-                reschedule(*others.first());
-            } else if (--tokens_ == 0) {
-                watch_at_.reset();
-            }
-        } else {
-            lease.keys->holders.unrenewed.remove(lease);
-        }
+        List<Lease>& others = list_of(lease);
+        others.remove(lease);
+        if (lease.renewal && !others.empty()) reschedule(*others.first());
+        if (lease.renewal && others.empty() && --tokens_ == 0) watch_at_.reset();
         leases_.remove(lease);
     }
 
@@ -224,18 +233,18 @@ class Renewer {
 
     /// Does the most urgent thing. Returns true if that was a renewal.
     bool attend(const LeasePtr& lease, TimePoint now, Lock& lock) {
-        if (lease->remaining(now).count() <= 0) {
+        if (!lease->is_valid_at(now)) {
             report_end(lease, now, lock);
         } else if (const std::stop_source warning = take_warning(*lease, now); warning.stop_possible()) {
             unlocked(lock, [&] { events_.on_must_stop(warning); });
-        } else if (repairs_token(*lease) && has_come(lease->keys->holders.repair_at, now)) {
-            lease->keys->holders.repair_at.reset();
+        } else if (repairs_token(*lease) && has_come(lease->grant->renewal.repair_at, now)) {
+            lease->grant->renewal.repair_at.reset();
             reschedule(*lease);
             unlocked(lock, [&] { events_.on_repair_due(lease); });
         } else if (has_come(lease->renew_at, now) && can_renew(*lease, now)) {
             renew(lease, now, lock);
             return true;
-        } else if (lease->renewal && lease->keys->holders.is_renewing) {
+        } else if (lease->renewal && lease->grant->renewal.is_renewing) {
             reschedule(*lease);  // on_renewed() brings it back
         } else {
             plan_renewal(*lease, now);
@@ -270,7 +279,7 @@ class Renewer {
     }
 
     [[nodiscard]] bool can_renew(const Lease& lease, TimePoint now) const {
-        return lease.renewal_ttl(now, scheduler_.options()) && !lease.keys->holders.is_renewing;
+        return lease.renewal_ttl(now, scheduler_.options()) && !lease.grant->renewal.is_renewing;
     }
 
     /// The ttl is chosen when the renewal runs, because the holder may extend the lease first.
@@ -281,16 +290,16 @@ class Renewer {
     void on_renewed(Lease& lease, TimePoint started) noexcept {
         const TimePoint now = scheduler_.now();
         const std::shared_ptr<const Failure> failure = lease.failure();
-        const bool has_result = lease.remaining(now).count() > 0 || lease.was_revoked();
+        const bool has_result = lease.is_valid_at(now) || lease.was_revoked();
         // The same burst would overrun that node at each renewal, so the next ones come at random, earlier
         // times.
         const bool spreads = scheduler_.is_driver() && scheduler_.nodes().is_any_overrun();
         const double earlier = spreads ? scheduler_.context().random_fraction() / 2 : 0;
         Lock lock{mutex_};
-        Holders& holders = lease.keys->holders;
-        REDLOCK_ASSERT(holders.is_renewing && tasks_ > 0);
-        holders.is_renewing = false;
-        for (Lease* each = holders.leases.first(); each != nullptr; each = each->next) {
+        RenewalGroup& group = lease.grant->renewal;
+        REDLOCK_ASSERT(group.is_renewing && tasks_ > 0);
+        group.is_renewing = false;
+        for (Lease* each = group.renewed.first(); each != nullptr; each = each->next) {
             if (!has_result || (each != &lease && !can_renew(*each, now))) {
                 reschedule(*each);
                 continue;
@@ -378,16 +387,16 @@ class Renewer {
         REDLOCK_ASSERT(is_locked(mutex_));
         std::optional<TimePoint> due =
             lease.state() == LeaseState::held ? lease.valid_until() : scheduler_.now();
-        if (lease.renewal && !lease.keys->holders.is_renewing) due = first_of(due, lease.renew_at);
-        if (repairs_token(lease)) due = first_of(due, lease.keys->holders.repair_at);
+        if (lease.renewal && !lease.grant->renewal.is_renewing) due = first_of(due, lease.renew_at);
+        if (repairs_token(lease)) due = first_of(due, lease.grant->renewal.repair_at);
         for (const Margin& margin : lease.margins) due = first_of(*due, time_of(margin, lease));
         lease.deadline = *due;
         leases_.update(lease);
     }
 
     Scheduler& scheduler_;
-    Algorithm<>& algorithm_;
-    LeaseEvents& events_;
+    Extender<>& extender_;
+    RenewerEvents& events_;
     const Reporter* const reporter_;  ///< null without an observer
     mutable std::mutex mutex_;
     Timers<Lease> leases_;
@@ -400,13 +409,13 @@ class Renewer {
 
 template <class L>
 void Renewer<L>::renew(const LeasePtr& lease, TimePoint now, Lock& lock) {
-    REDLOCK_ASSERT(lock.owns_lock() && lease->renewal && !lease->keys->holders.is_renewing);
-    lease->keys->holders.is_renewing = true;
+    REDLOCK_ASSERT(lock.owns_lock() && lease->renewal && !lease->grant->renewal.is_renewing);
+    lease->grant->renewal.is_renewing = true;
     ++tasks_;
     note_lateness(*lease, now);
     reschedule(*lease);
     unlocked(lock, [&] {
-        start_detached(algorithm_.extend(lease, std::nullopt),
+        start_detached(extender_.extend(lease, std::nullopt),
                        [this, lease, now](const Task<Result<void>>& /*ended*/) { on_renewed(*lease, now); });
     });
 }

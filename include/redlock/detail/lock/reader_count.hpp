@@ -4,27 +4,14 @@
 
 #include <atomic>
 #include <cstdint>
-#include <memory>
 
 #include "redlock/detail/base/assert.hpp"
-#include "redlock/detail/base/ref.hpp"
-#include "redlock/detail/base/time_point.hpp"
-#include "redlock/fwd.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Each holder has a Lease of its own, which it extends and may lose. One holder's renewal serves them all.
-/// The last to leave releases the token.
-/// Thread-safe.
-class ReaderGroup final : public Counted {
+/// Each reader has a Lease of its own. The last to leave releases the token. Thread-safe.
+class ReaderCount {
    public:
-    explicit ReaderGroup(TimePoint until) : valid_until{until} {}
-
-    const TimePoint valid_until;          ///< as the acquire gave it; the nodes never end the token earlier
-    std::atomic<bool> is_revoked{false};  ///< a holder has found that a quorum lacks the token
-    std::shared_ptr<const Failure> revocation;  ///< set before is_revoked, and then constant
-    TimePoint extended_until = valid_until;     ///< the latest validity of any holder; driver only
-
     /// Returns false if the last holder has left.
     [[nodiscard]] bool join() noexcept {
         std::uint32_t count = holders_.load(std::memory_order_relaxed);

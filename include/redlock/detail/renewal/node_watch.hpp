@@ -15,10 +15,10 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/lease.hpp"
-#include "redlock/detail/lock/renewer.hpp"
-#include "redlock/detail/lock/repair_pace.hpp"
-#include "redlock/detail/lock/repairer.hpp"
 #include "redlock/detail/protocol/reader_commands.hpp"
+#include "redlock/detail/renewal/renewer.hpp"
+#include "redlock/detail/renewal/repair_pace.hpp"
+#include "redlock/detail/renewal/repairer.hpp"
 #include "redlock/task.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
@@ -81,7 +81,7 @@ class NodeWatch {
     /// Returns true if the node should have had its witness ever since that was chosen.
     [[nodiscard]] bool is_trusted(std::size_t i) const {
         const Post& post = posts_[i];
-        return post.witness->keys->presence.since(i) == post.since &&
+        return post.witness->grant->presence.since(i) == post.since &&
                scheduler_.nodes()[i].trust.covers(post.since);
     }
 
@@ -92,7 +92,7 @@ class NodeWatch {
         post.witness = leases.empty() ? nullptr : leases.front();
         post.since = 0;
         for (const LeasePtr& lease : leases) {
-            const std::uint64_t since = lease->keys->presence.since(i);
+            const std::uint64_t since = lease->grant->presence.since(i);
             if (!trust.covers(since) || (post.since != 0 && since > post.since)) continue;
             post.witness = lease;
             post.since = since;
@@ -105,11 +105,11 @@ class NodeWatch {
     [[nodiscard]] std::optional<TimePoint> served_until(std::size_t i) const {
         const Post& post = posts_[i];
         const bool is_well = post.has_answered && scheduler_.nodes()[i].is_up;
-        const KeyRecords& keys = *post.witness->keys;
-        const RoundSummary& last = keys.last_extension ? *keys.last_extension : *post.witness->summary;
+        const Grant& grant = *post.witness->grant;
+        const RoundSummary& last = grant.last_extension ? *grant.last_extension : *grant.summary;
         std::optional<TimePoint> asked = post.asked_at;
         if (is_well && last.ballots[i].vote == Vote::granted) {
-            const TimePoint sent = keys.last_extension ? keys.last_extended_at : post.witness->granted_at;
+            const TimePoint sent = grant.last_extension ? grant.last_extended_at : grant.granted_at;
             asked = last_of(sent, asked.value_or(sent));
         }
         if (!asked) return std::nullopt;
@@ -165,7 +165,7 @@ class NodeWatch {
     [[nodiscard]] RoundPtr question_for(std::size_t i, const Lease& witness) const {
         const TimePoint now = scheduler_.now();
         RoundPtr round =
-            scheduler_.context().make_round(watch_command(witness.current_claim(), witness.token), now,
+            scheduler_.context().make_round(watch_command(witness.current_claim(), witness.grant->token), now,
                                             now + scheduler_.deadlines().limit({.waits_out_stalls = true}));
         round->wait_for = WaitFor::all;
         round->reconnect_within = std::chrono::ceil<std::chrono::milliseconds>(interval() / 4);

@@ -17,11 +17,11 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/engine/slot.hpp"
-#include "redlock/detail/lock/algorithm.hpp"
+#include "redlock/detail/lock/extender.hpp"
 #include "redlock/detail/lock/lease.hpp"
-#include "redlock/detail/lock/lease_events.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
 #include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/renewal/renewer.hpp"
 #include "redlock/task.hpp"
 #include "redlock/token.hpp"
 
@@ -49,31 +49,30 @@ struct Obstacles {
 
 /// A node lacks the keys if it has restarted, hung for a ttl, or voted for a rival. Without them there, the
 /// lock would end with the next node that fails. So a lease needs *repair* until each reachable node has
-/// confirmed its keys since that node was last suspected. Driver only, unless noted.
+/// confirmed its keys since that node was last suspected.
+/// The state of a repair is in Grant::repair, and its timer in Grant::renewal. Driver only, unless noted.
 template <class = Lazy>
 class Repairer {
    public:
-    Repairer(Scheduler& scheduler, RoundFactory& rounds, Algorithm<>& algorithm, LeaseEvents& events)
-        : scheduler_{scheduler}, rounds_{rounds}, algorithm_{algorithm}, events_{events} {}
+    Repairer(Scheduler& scheduler, RoundFactory& rounds, Extender<>& extender, Renewer<>& renewer)
+        : scheduler_{scheduler}, rounds_{rounds}, extender_{extender}, renewer_{renewer} {}
 
     /// Call it when a quorum has confirmed the lease.
     void on_confirmed(const LeasePtr& lease) noexcept {
-        lease->keys->repair.is_confirmed = true;
+        lease->grant->repair.is_confirmed = true;
         start(lease);
     }
 
-    /// If the round is not confirmed, and so starts no repair, one must follow all the same.
-    void on_not_extended(const Round& round) noexcept {
-        if (round.extended) return on_confirmed(LeasePtr{static_cast<Lease*>(round.extended.get())});
-        const RepairState& state = round.keys->repair;
-        if (!state.is_running && state.pause.count() == 0)
-            events_.request_repair_at(*round.keys, scheduler_.now() + first_retry_pause);
+    /// Plans a repair, because on_confirmed() may never follow.
+    void on_extension_refused(Grant& grant) noexcept {
+        if (!grant.repair.is_running && grant.repair.pause.count() == 0)
+            renewer_.repair_at(grant, scheduler_.now() + first_retry_pause);
     }
 
     /// Call it when node `i` is suspected or reachable again.
     void on_node_back(const LeasePtr& lease, std::size_t i) noexcept {
         if (is_whole(*lease, i)) return;
-        lease->keys->repair.pause = {};
+        lease->grant->repair.pause = {};
         start(lease);
     }
 
@@ -90,7 +89,7 @@ class Repairer {
     /// Sends nothing if all nodes that answer have the keys.
     void start(const LeasePtr& lease) noexcept {
         REDLOCK_ASSERT(scheduler_.is_driver());
-        if (lease->keys->repair.is_running) return;
+        if (lease->grant->repair.is_running) return;
         try {
             if (count_nodes([&](std::size_t i) { return is_lacking(*lease, i); }) != 0)
                 return scheduler_.start_chore(repair(lease));
@@ -102,7 +101,7 @@ class Repairer {
     /// Asks for another repair if this one was incomplete. The pause doubles until the renewals come sooner.
     /// A node without a connection needs none, because its login starts one.
     void end(Lease& lease) noexcept {
-        RepairState& state = lease.keys->repair;
+        RepairState& state = lease.grant->repair;
         state.is_running = state.is_confirmed = false;
         const auto is_open = [&](std::size_t i) {
             return scheduler_.nodes()[i].is_up && !is_whole(lease, i);
@@ -112,14 +111,14 @@ class Repairer {
             return;
         }
         state.pause = std::min(std::max(2 * state.pause, first_retry_pause),
-                               std::chrono::nanoseconds{lease.summary->ttl} / 2);
-        events_.request_repair_at(*lease.keys, scheduler_.now() + state.pause);
+                               std::chrono::nanoseconds{lease.grant->summary->ttl} / 2);
+        renewer_.repair_at(*lease.grant, scheduler_.now() + state.pause);
     }
 
     /// Puts the keys back until no node has an obstacle that may pass. A raise overcomes a counter. A rival's
     /// attempt ends within a round time; a key that stays longer is left to the next repair.
     Task<> repair(LeasePtr lease) {
-        lease->keys->repair.is_running = true;
+        lease->grant->repair.is_running = true;
         const ScopeExit on_end{[&] { end(*lease); }};
         const TimePoint began = scheduler_.now();
         TimePoint rival_since = began;
@@ -148,9 +147,9 @@ class Repairer {
             if (raise_to == 0) co_return Obstacles{};
         }
         while (raise_to != 0 || !is_on_quorum(*lease)) {
-            const bool is_confirmed = co_await algorithm_.confirm(lease, raise_to);
+            const bool is_confirmed = co_await extender_.confirm(lease, raise_to);
             if (!is_confirmed) co_return Obstacles{};
-            lease->keys->repair.is_confirmed = true;
+            lease->grant->repair.is_confirmed = true;
             raise_to = 0;
             REDLOCK_MARK("quorum_outruns_put_backs",
                          do_put_backs_queue_ && !scheduler_.deadlines().has_queued());
@@ -168,8 +167,8 @@ class Repairer {
 
     /// A put-back must not bring back a lock that a quorum has forgotten.
     [[nodiscard]] bool is_on_quorum(const Lease& lease) const {
-        return lease.keys->repair.is_confirmed &&
-               lease.keys->repair.suspicions == scheduler_.nodes().suspicions() &&
+        return lease.grant->repair.is_confirmed &&
+               lease.grant->suspicions_at_quorum == scheduler_.nodes().suspicions() &&
                count_nodes([&](std::size_t i) { return has_keys(lease, i); }) >= quorum_of(scheduler_.size());
     }
 
@@ -178,11 +177,11 @@ class Repairer {
     /// each try, and stays small because the counters are then that far ahead of the clocks.
     [[nodiscard]] std::int64_t raise_above(const Lease& lease, std::int64_t counter,
                                            std::chrono::nanoseconds elapsed) const {
-        const Ceiling& ceiling = lease.keys->ceiling;
+        const Ceiling& ceiling = lease.grant->ceiling;
         if (ceiling.pending() != 0) return ceiling.pending();
         std::int64_t largest = std::max(counter, lease.ceiling_range().second);
         for (std::size_t i = 0; i < scheduler_.size(); ++i)
-            largest = std::max(largest, lease.keys->presence.drawn(i));
+            largest = std::max(largest, lease.grant->presence.drawn(i));
         const auto margin = std::chrono::ceil<std::chrono::microseconds>(
             shortest_pause + 2 * std::min(elapsed, scheduler_.deadlines().round_time()));
         constexpr auto room = static_cast<std::int64_t>(fencing_token_max - (std::uint64_t{1} << 32U));
@@ -197,12 +196,12 @@ class Repairer {
     }
 
     [[nodiscard]] bool has_keys(const Lease& lease, std::size_t i) const {
-        return scheduler_.nodes()[i].trust.covers(lease.keys->presence.since(i));
+        return scheduler_.nodes()[i].trust.covers(lease.grant->presence.since(i));
     }
 
     /// Returns true if the node would confirm an extension.
     [[nodiscard]] bool is_whole(const Lease& lease, std::size_t i) const {
-        const std::int64_t drawn = lease.keys->presence.drawn(i);
+        const std::int64_t drawn = lease.grant->presence.drawn(i);
         REDLOCK_MARK("ahead_for_one_resource", has_keys(lease, i) && drawn > lease.ceiling_range().first &&
                                                    drawn <= lease.ceiling_range().second);
         return has_keys(lease, i) && (drawn == 0 || drawn <= lease.ceiling_range().first);
@@ -211,7 +210,7 @@ class Repairer {
     /// Returns true if the node is to get a put-back. One that is down or hung gets nothing. But a new lease
     /// gives a connect its chance, because its own acquire may have ended the last connection.
     [[nodiscard]] bool is_lacking(const Lease& lease, std::size_t i) const {
-        if (is_whole(lease, i) || lease.keys->presence.is_awaited(i)) return false;
+        if (is_whole(lease, i) || lease.grant->presence.is_awaited(i)) return false;
         auto& node = scheduler_.nodes()[i];
         // The watch limits the reconnect delay likewise, but it begins only an interval after the grant.
         if (const auto interval = scheduler_.options().watch_interval;
@@ -219,7 +218,7 @@ class Repairer {
             scheduler_.transport().shorten_backoff(i, interval / 2);
         const bool is_connecting = !node.is_up && node.ensure_connected() == Sent::connecting;
         const TimePoint now = scheduler_.now();
-        if (!is_connecting || lease.keys->last_extension) return !node.was_hung_at(now);
+        if (!is_connecting || lease.grant->last_extension) return !node.was_hung_at(now);
         REDLOCK_MARK("new_lease_awaits_reconnect", node.was_hung_at(now) && node.unsent.empty());
         return !node.unsent.has_waited(node.round_time(), now);
     }
@@ -233,8 +232,8 @@ class Repairer {
 
     Scheduler& scheduler_;
     RoundFactory& rounds_;
-    Algorithm<>& algorithm_;
-    LeaseEvents& events_;
+    Extender<>& extender_;
+    Renewer<>& renewer_;
     /// The node under repair has twice the quorum's work, so a quick quorum is then no reason to send more.
     bool do_put_backs_queue_ = false;
 };

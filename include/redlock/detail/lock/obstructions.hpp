@@ -10,8 +10,10 @@
 #include <new>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "redlock/detail/base/hash.hpp"
+#include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/claim.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
@@ -72,6 +74,18 @@ class Obstructions {
     mutable std::mutex mutex_;
     std::map<std::uint64_t, Entry> entries_;
     std::atomic<bool> is_empty_{true};
+};
+
+/// Releases the keys of an attempt that a holder has denied.
+struct UndoRound final : Round {
+    using Round::Round;
+
+    Obstruction attempt;
+    Obstructions* cache = nullptr;  ///< null once it has been told
+
+    void on_vote(Vote vote, bool /*is_connected*/) override {
+        if (cache != nullptr && vote == Vote::granted) std::exchange(cache, nullptr)->note(attempt);
+    }
 };
 
 }}}  // namespace redlock::detail

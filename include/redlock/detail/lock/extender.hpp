@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: Apache-2.0
+// Extends a held lock, and decides what the nodes' votes mean for it. algorithm.hpp explains the brackets.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "redlock/detail/base/assert.hpp"
+#include "redlock/detail/base/lazy.hpp"
+#include "redlock/detail/base/scope_exit.hpp"
+#include "redlock/detail/engine/deferred_round.hpp"
+#include "redlock/detail/engine/slot.hpp"
+#include "redlock/detail/lock/failures.hpp"
+#include "redlock/detail/lock/lease_events.hpp"
+#include "redlock/detail/lock/reporter.hpp"
+#include "redlock/detail/lock/round_factory.hpp"
+
+namespace redlock { inline namespace v0_6 { namespace detail {
+
+/// Call it if `begin()` has said `busy`. Waits until the changes before this one have ended, and calls it
+/// again. They end within the validity, and so does this wait.
+template <class Begin>
+Task<ChangeStart> begin_in_order(Scheduler& scheduler, Lease& lease, Change& change, const Begin& begin) {
+    // Only the driver may use the queue. The running change may have finished by then.
+    co_await scheduler.next_turn(nullptr);
+    if (const ChangeStart start = begin(); start != ChangeStart::busy) co_return start;
+    if (scheduler.nodes().lacks_connections()) {  // the one in progress is waiting for them
+        change.deadline = change.deadline + scheduler.options().connect_timeout;
+    }
+    change.in_queue = make_ref<Suspended>(change.deadline);
+    lease.changes().enqueue(change);
+    co_await scheduler.suspend(change.in_queue, nullptr);
+    co_return begin();
+}
+
+/// Ends a change that has begun, and lets the next one run. A resumed change may have timed out or may not
+/// need to run, so the guard resumes one after another until one begins.
+struct ChangeGuard {
+    Scheduler& scheduler;
+    Lease& lease;
+
+    ~ChangeGuard() {
+        const bool is_driver = scheduler.is_driver();  // false if memory ran out before the first round
+        lease.end_change(/*resumes_next=*/is_driver);
+        if (!is_driver) return;
+        while (const auto next = lease.changes().next()) scheduler.resume(*next);
+    }
+};
+
+/// What happens to a token if a quorum says neither yes nor no.
+enum class IfUnknown : std::uint8_t { keep, revoke };
+
+template <class = Lazy>
+class Extender {
+   public:
+    Extender(Scheduler& scheduler, RoundFactory& rounds, LeaseEvents& events, const Reporter* reporter)
+        : scheduler_{scheduler}, rounds_{rounds}, events_{events}, reporter_{reporter} {}
+
+    /// Applies the verdict of a round that has asked whether the nodes have the token. Every such round ends
+    /// here. If a quorum has said no, all leases of the token are lost (R11, R48). Driver only.
+    [[nodiscard]] Result<void> apply_verdict(const Claim& claim, Grant& grant, const Round& round,
+                                             IfUnknown if_unknown = IfUnknown::keep) {
+        REDLOCK_ASSERT(scheduler_.is_driver() && round.decided);
+        if (round.verdict == Verdict::success) {
+            // Only now may the will have a raised ceiling: until then an adopter may draw a smaller number
+            // (R62).
+            grant.ceiling.confirm(round.raise_to);
+            grant.will.raise(round.raise_to);
+            return {};
+        }
+        if (!round.tally.is_denied() && if_unknown == IfUnknown::keep)
+            return failure_of(round.verdict == Verdict::cancelled ? errc::cancelled : errc::unknown, claim,
+                              round);
+        std::shared_ptr<const Failure> reason;
+        const ScopeExit revoke{[&] {  // also if there is no memory for the reason
+            grant.revoke(reason);
+            events_.on_revoked(claim, grant);
+        }};
+        reason = std::make_shared<const Failure>(failure_of(errc::lost, claim, round));
+        return *reason;
+    }
+
+    /// Extends the lease if a quorum still has it [25] [26]. Extensions of one lease run one at a time (R33).
+    /// Without a ttl this is a renewal.
+    Task<Result<void>> extend(LeasePtr lease, std::optional<std::chrono::milliseconds> ttl,
+                              Call* call = nullptr) {
+        const Options& options = scheduler_.options();
+        Slot slot = Slot::for_lease(scheduler_, ttl ? call : scheduler_.detached_call(), Lane::extensions,
+                                    lease->valid_until(), *lease->claim);
+        if (co_await slot == Verdict::cancelled) co_return Failure{errc::cancelled, describe(*lease->claim)};
+        const TimePoint asked = scheduler_.now();
+        const Patience patience{ttl ? *ttl : lease->renewal->ttl, /*waits_out_stalls=*/!ttl};
+        Extension extension{.requested_ttl = ttl,
+                            .requested_at = asked,
+                            .change = {rounds_.end_of(asked, patience)},
+                            .patience = patience};
+        ChangeStart start = lease->begin_extension(extension, asked, options);
+        const auto begin = [&] { return lease->begin_extension(extension, scheduler_.now(), options); };
+        if (start == ChangeStart::busy)
+            start = co_await begin_in_order(scheduler_, *lease, extension.change, begin);
+        if (start != ChangeStart::begun) co_return unsent(start, *lease);
+        const ChangeGuard guard{scheduler_, *lease};
+        if (extension.may_shorten) events_.on_lease_cut_short(*lease);
+
+        const TimePoint connect_by = asked + options.connect_timeout;
+        Ref<ExtensionRound> round = rounds_.extend(*lease, extension);
+        if (!has_passed(connect_by, extension.started)) round->if_unconnected = IfUnconnected::defer;
+        const Verdict verdict = co_await scheduler_.verdict_of(round, call);
+        if (verdict == Verdict::deferred) {
+            const auto rebuild = [&](Verdict /*waited*/) {
+                extension.change.deadline = rounds_.end_of(first_of(scheduler_.now(), connect_by), patience);
+                return lease->is_valid_at(scheduler_.now()) ? rounds_.extend(*lease, extension) : nullptr;
+            };
+            const TimePoint until = first_of(connect_by, extension.valid_until);
+            co_await send_when_connected(scheduler_, round, until, call, rebuild);
+        }
+        Result<void> result = end_extension(lease, extension, *round);
+        if (!result) {
+            const bool was_cut_short =
+                round->verdict == Verdict::timed_out && has_passed(extension.valid_until, round->deadline);
+            lease->note_failure(std::make_shared<const Failure>(result.error()), was_cut_short);
+        }
+        const bool is_moot = !ttl && lease->state() == LeaseState::released;  // a renewal beside the unlock
+        if (reporter_ && !is_moot)
+            reporter_->on_extended(*lease, extension, result ? nullptr : &result.error(), scheduler_.now());
+        report_if_lost(*lease);
+        co_return result;
+    }
+
+    /// Returns true if a quorum still has the lease. Unless `raise_to` is 0, it raises the ceiling to that
+    /// number, or to the one that is pending (R52). It queues like an extension, because one with the old
+    /// ceiling would be denied after it. Driver only.
+    Task<bool> confirm(LeasePtr lease, std::int64_t raise_to) {
+        const Patience patience{rounds_.patience_for(*lease).ttl, /*waits_out_stalls=*/true};
+        Change change{rounds_.end_of(scheduler_.now(), patience)};
+        const auto begin = [&] { return lease->begin_change(change, scheduler_.now()); };
+        ChangeStart start = begin();
+        if (start == ChangeStart::busy) start = co_await begin_in_order(scheduler_, *lease, change, begin);
+        if (start != ChangeStart::begun) co_return false;
+        const ChangeGuard guard{scheduler_, *lease};
+        if (raise_to != 0 && !lease->begin_raise(raise_to, scheduler_.now())) co_return false;
+
+        const Ref<ExtensionRound> round = rounds_.confirm(*lease);
+        round->patience = patience;
+        round->measures_distance = false;
+        round->deadline = first_of(change.deadline, lease->valid_until());
+        co_await scheduler_.verdict_of(round, nullptr);
+        const bool is_confirmed = apply_verdict(*lease->claim, *lease->grant, *round).has_value();
+        if (is_confirmed) round->confirmed = lease;
+        if (lease->was_revoked()) report_if_lost(*lease);
+        co_return is_confirmed;
+    }
+
+    /// Returns the result of a change that did not begin. It is a success if the change was needless.
+    [[nodiscard]] Result<void> unsent(ChangeStart start, Lease& lease) const {
+        report_if_lost(lease);
+        if (start == ChangeStart::needless) return {};
+        const std::string name = describe(*lease.claim);
+        if (start == ChangeStart::busy)
+            return Failure{errc::unknown, joined({"another extension of ", name, " took too long"})};
+        if (lease.state() == LeaseState::released)
+            return Failure{errc::lost, joined({name, " was already released"})};
+        return lost_before(lease);
+    }
+
+    void report_if_lost(Lease& lease) const {
+        const TimePoint now = scheduler_.now();
+        if (lease.expire_if_due(now) && reporter_) reporter_->on_lost(lease, now);
+    }
+
+   private:
+    /// Moves the end of the validity if a quorum has said yes in time (R10).
+    [[nodiscard]] Result<void> end_extension(const LeasePtr& lease, const Extension& extension,
+                                             ExtensionRound& round) {
+        Result<void> result = apply_verdict(*lease->claim, *lease->grant, round);
+        if (result && lease->confirm_extension(extension, scheduler_.now())) {
+            round.forget_values();
+            lease->grant->last_extension = round.summary;
+            lease->grant->last_extended_at = round.started;
+            round.confirmed = lease;
+            events_.on_lease_confirmed(lease);
+            return result;
+        }
+        if (!result && result.error() == errc::lost) return result;
+        if (lease->state() == LeaseState::released)
+            return failure_of(errc::lost, *lease->claim, round, " was released during the extension");
+        return result ? failure_of(errc::unknown, *lease->claim, round) : result;
+    }
+
+    [[nodiscard]] Failure failure_of(errc reason, const Claim& claim, const Round& round,
+                                     const char* what = "") const {
+        return advised(scheduler_, round,
+                       Failure{reason, joined({describe(claim), what}), scheduler_.reports(round.ballots)});
+    }
+
+    Scheduler& scheduler_;
+    RoundFactory& rounds_;
+    LeaseEvents& events_;
+    const Reporter* const reporter_;  ///< null without an observer
+};
+
+#ifdef REDLOCK_COMPILED
+extern template class Extender<>;
+#endif
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+// The state of one token. All leases that use the token share it.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <utility>
+
+#include "redlock/detail/base/assert.hpp"
+#include "redlock/detail/lock/reader_count.hpp"
+#include "redlock/detail/lock/renewal_state.hpp"
+#include "redlock/detail/lock/will_entry.hpp"
+#include "redlock/detail/nodes/round.hpp"
+#include "redlock/token.hpp"
+
+namespace redlock { inline namespace v0_6 { namespace detail {
+
+/// The largest fencing counter at which a node still accepts the token's extensions and put-backs (R52). It
+/// starts at the last fencing token that the acquire reserved. If a rival's failed attempt takes a node's
+/// counter above it, the holder *raises* it: it proposes a larger number, and every extension carries that
+/// number until a quorum has confirmed one. Nobody gets that number as a fencing token.
+///
+/// Any thread may read it. Only the driver changes it.
+class Ceiling {
+   public:
+    /// Returns the ceiling of each resource.
+    [[nodiscard]] Numbers over(Numbers fences) const noexcept {
+        for (std::int64_t& fence : fences) fence = std::max(fence, confirmed_.load());
+        return fences;
+    }
+
+    /// Returns the last raise that a quorum has confirmed, or 0.
+    [[nodiscard]] std::int64_t confirmed() const noexcept { return confirmed_; }
+
+    /// Returns the proposed number that no quorum has confirmed yet, or 0.
+    [[nodiscard]] std::int64_t pending() const noexcept {
+        const std::int64_t proposed = proposed_;
+        return proposed > confirmed_ ? proposed : 0;
+    }
+
+    /// Returns true if a node may have a raised number in its counter.
+    [[nodiscard]] bool was_raised() const noexcept { return proposed_ != 0; }
+
+    /// A pending number stays, because some nodes may have it already.
+    void propose(std::int64_t number) noexcept {
+        REDLOCK_ASSERT(number >= confirmed_);
+        if (pending() == 0) proposed_ = number;
+    }
+
+    void confirm(std::int64_t number) noexcept {
+        REDLOCK_ASSERT(number <= proposed_);
+        if (number > confirmed_) confirmed_ = number;
+    }
+
+   private:
+    std::atomic<std::int64_t> proposed_{0};
+    std::atomic<std::int64_t> confirmed_{0};
+};
+
+/// What the nodes have granted to a token. A Lease is one holder's use of it: a grant has several leases if
+/// it is passed on (R38), or if readers join it (R48).
+///
+/// An attempt or an adoption creates the grant before it asks, so that the nodes can record their answers in
+/// the base class.
+class Grant final : public KeyRecords {
+   public:
+    Grant(Token proof, std::size_t node_count) : KeyRecords{node_count}, token{std::move(proof)} {}
+
+    /// A quorum has said yes to `round`. Call it before the first lease exists.
+    void on_granted(Round& round, Numbers fencing_tokens, std::chrono::nanoseconds duration) noexcept {
+        round.forget_values();
+        fences = std::move(fencing_tokens);
+        summary = round.summary;
+        granted_at = round.started;
+        granted_until = extended_until = granted_at + (summary->ttl - summary->drift);
+        took = duration;
+    }
+
+    // ---- constant once a lease exists --------------------------------------------------------------
+
+    const Token token;
+    /// The last fencing token that was reserved for each resource. It is empty without fencing.
+    Numbers fences;
+    Ref<const RoundSummary> summary;  ///< the granting round; only the driver may read its votes
+    TimePoint granted_at{};           ///< when that round started, before its first byte was sent
+    TimePoint granted_until{};        ///< the end of the validity that it gave
+    std::chrono::nanoseconds took{0};
+    bool is_joinable = false;  ///< other readers of this process may join
+
+    /// Returns the time since the grant arrived, so that far nodes use up nothing of Options::pass_limit.
+    [[nodiscard]] std::chrono::nanoseconds age(TimePoint now) const { return now - granted_at - took; }
+
+    // ---- any thread --------------------------------------------------------------------------------
+
+    ReaderCount readers;  ///< counts the leases if the grant is joinable
+    WillEntry will;
+    /// Set while a call of LeaseEvents::on_release_answered() is due.
+    std::atomic<bool> is_release_unanswered{false};
+
+    // ---- any thread reads, and only the driver writes ----------------------------------------------
+
+    Ceiling ceiling;
+
+    /// Returns true if the token is lost. Each of its leases is then lost too.
+    [[nodiscard]] bool is_revoked() const noexcept { return is_revoked_; }
+    /// Returns the reason, or null if memory ran out. Requires is_revoked().
+    [[nodiscard]] const std::shared_ptr<const Failure>& revocation() const noexcept { return revocation_; }
+
+    void revoke(std::shared_ptr<const Failure> reason) noexcept {
+        if (is_revoked_) return;
+        revocation_ = std::move(reason);
+        is_revoked_ = true;
+    }
+
+    // ---- driver only -------------------------------------------------------------------------------
+
+    RepairState repair;
+    TimePoint extended_until{};  ///< the latest validity that any of its leases has had
+
+    // ---- under the renewer's mutex -----------------------------------------------------------------
+
+    RenewalGroup renewal;
+
+   private:
+    // These two belong to revoke(). The flag publishes the reason.
+    std::shared_ptr<const Failure> revocation_;
+    std::atomic<bool> is_revoked_{false};
+};
+
+using GrantPtr = Ref<Grant>;
+
+}}}  // namespace redlock::detail
