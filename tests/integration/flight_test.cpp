@@ -148,7 +148,8 @@ Task<Result<LeasePtr>> attempt_and_look(Engine& engine, Algorithm& algorithm,
                                         core::Ref<const core::Claim> claim) {
     core::AttemptTiming timing{engine.now() + 60s, engine.now()};
     auto result = co_await algorithm.acquire(claim, {60s}, timing, nullptr);
-    static_cast<void>(engine.nodes().arbiter_for(claim->resources.front(), std::vector<bool>(engine.size())));
+    static_cast<void>(
+        engine.nodes().pick_arbiter(claim->resources.front(), std::vector<bool>(engine.size())));
     co_return result;
 }
 

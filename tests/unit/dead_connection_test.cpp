@@ -2,9 +2,7 @@
 // Tests which calls ask again after a dead connection (R9), and what an exit waits for (R69).
 #include <gmock/gmock.h>
 
-#include <cerrno>
 #include <cstddef>
-#include <cstring>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -89,7 +87,7 @@ TEST_F(DeadConnection, R69_a_missing_route_is_no_refusal) {
     options.close_timeout = 1s;
     connect();
     for (std::size_t i = 0; i < world.size(); ++i) {
-        world[i]->why = std::strerror(EHOSTUNREACH);
+        world[i]->cause = detail::Cause::no_route;
         world[i]->retry_at = world.clock.now() + 200ms;
     }
     reset_at("release");

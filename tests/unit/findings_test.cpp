@@ -172,14 +172,15 @@ TEST_F(Findings, Denied_queries_are_reported_as_unknown_durability_or_missing_ri
 }
 
 TEST_F(Findings, The_connection_error_determines_the_finding) {
-    const auto of_fault = [&](Vote vote, const std::string& fault) {
-        nodes[0] = {"memory://a", false, vote, fault};
+    using detail::Cause;
+    const auto of_fault = [&](Vote vote, const std::string& fault, Cause cause = Cause::other) {
+        nodes[0] = {"memory://a", false, vote, fault, cause};
         return only().code;
     };
     EXPECT_EQ(of_fault(Vote::unreachable, "Connection refused"), Code::unreachable);
     EXPECT_EQ(of_fault(Vote::timeout, "no connection in time"), Code::no_answer);
     EXPECT_EQ(of_fault(Vote::refused, "NOAUTH Authentication required."), Code::login_refused);
-    EXPECT_EQ(of_fault(Vote::refused, std::string{detail::not_a_master.text}), Code::not_a_master);
+    EXPECT_EQ(of_fault(Vote::refused, "in any words", Cause::replica), Code::not_a_master);
     EXPECT_EQ(of_fault(Vote::refused, "MOVED 3999 127.0.0.1:6381"), Code::cluster_mode);
 }
 
@@ -197,9 +198,11 @@ TEST_F(Findings, Why_a_login_failed_decides_the_remedy) {
     EXPECT_THAT(of_fault(Vote::refused, "ERR wrong number of arguments for 'auth' command"),
                 HasSubstr("leave the user out"));
     EXPECT_THAT(
-        of_fault(Vote::refused, std::string{detail::no_release} + "NOPERM this user has no permissions"),
+        of_fault(Vote::refused, std::string{detail::no_release} + "NOPERM this user has no permissions",
+                 Cause::no_scripts),
         HasSubstr("missing_rights: ACL SETUSER <user> +eval"));
-    EXPECT_THAT(of_fault(Vote::refused, std::string{detail::no_scripts} + "ERR unknown command 'EVAL'"),
+    EXPECT_THAT(of_fault(Vote::refused, std::string{detail::no_scripts} + "ERR unknown command 'EVAL'",
+                         Cause::no_scripts),
                 HasSubstr("login_refused: do not rename"));
     EXPECT_THAT(of_fault(Vote::refused, "no sentinel names the master 'a': s:26379: NOAUTH", Cause::seeds),
                 HasSubstr("sentinel_password"));
@@ -207,9 +210,10 @@ TEST_F(Findings, Why_a_login_failed_decides_the_remedy) {
                 HasSubstr("unreachable: start the sentinels"));
     EXPECT_THAT(of_fault(Vote::unreachable, "credentials: none", Cause::credentials),
                 HasSubstr("login_refused: check Options::credentials"));
-    EXPECT_THAT(of_fault(Vote::refused, std::string{detail::a_sentinel.text}), HasSubstr("not_a_master: "));
+    EXPECT_THAT(of_fault(Vote::refused, "in any words", Cause::sentinel), HasSubstr("not_a_master: "));
     EXPECT_THAT(
-        of_fault(Vote::refused, "it is a replica, not a master (a:1, the master according to sentinel s)"),
+        of_fault(Vote::refused, "it is a replica, not a master (a:1, the master according to sentinel s)",
+                 Cause::replica),
         HasSubstr("not_a_master: "));
 }
 

@@ -245,7 +245,7 @@ bool World::is_promising(std::size_t i) const {
 
 detail::Fault World::fault(std::size_t i) const {
     const std::lock_guard lock{mutex_};
-    return {nodes_.at(i).drops > 0 ? Vote::refused : Vote::unreachable, nodes_.at(i).why};
+    return {nodes_.at(i).drops > 0 ? Vote::refused : Vote::unreachable, nodes_.at(i).why, nodes_.at(i).cause};
 }
 
 void World::keep_trying(std::size_t i, bool is_wanted) {
@@ -261,6 +261,7 @@ void World::drop(std::size_t i, const detail::Fault& fault) {
     ++node.drops;
     node.is_troubled = true;
     node.why = fault.text;
+    node.cause = fault.cause;
     node.retry_at = clock.now() + backoff;
 }
 

@@ -117,6 +117,7 @@ class World {
         bool hides_time = false;
         std::size_t times_asked = 0;  // TIME requests; they bypass handed() and says()
         std::string why = "connection refused";
+        detail::Cause cause = detail::Cause::other;
         ManualClock::time_point retry_at{};
         bool is_connected = false;
         bool is_connecting = false;

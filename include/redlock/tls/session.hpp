@@ -61,6 +61,9 @@ class TlsSession {
     /// Called if the connection ended before the peer's first reply. If this session tried to resume an
     /// earlier one, returns a replacement that does a full handshake; the library then reconnects at once.
     [[nodiscard]] virtual std::unique_ptr<TlsSession> without_resumption() const { return nullptr; }
+    /// Returns true if the session failed because the peer's certificate is not for the host. For a master
+    /// that seeds have named, the library then tries its other names. Since 0.6.
+    [[nodiscard]] virtual bool is_for_other_name() const noexcept { return false; }
 };
 
 /// Creates TLS sessions; openssl_tls() in tls.hpp returns one that uses OpenSSL. Thread-safe; any number of

@@ -81,7 +81,9 @@ class Socket final : public detail::ByteStream {
 
     [[nodiscard]] const std::string& error() const noexcept override { return error_; }
     [[nodiscard]] int fd() const noexcept override { return static_cast<int>(id_); }
-    [[nodiscard]] int connect_error() override { return machine_->network.connect_error(id_); }
+    [[nodiscard]] int connect_error() override {
+        return id_ == none ? 0 : machine_->network.connect_error(id_);
+    }
 
     [[nodiscard]] std::ptrdiff_t send(std::string_view bytes) override {
         if (machine_->throttle != nullptr) machine_->throttle->on_send();

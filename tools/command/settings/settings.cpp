@@ -5,11 +5,13 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <memory>
 #include <stdexcept>
 #include <string_view>
 #include <utility>
 
+#include <redlock/detail/api/combined_observer.hpp>
 #include <redlock/endpoint.hpp>
 #include <redlock/observer.hpp>
 #ifdef REDLOCK_COMMAND_TLS
@@ -40,23 +42,45 @@ void add_tls(redlock::Options& options, const Settings& settings, const redlock:
 }
 
 /// Writes errors to standard error, and more with --verbose. Writes `hint` once, if a login is refused.
-std::shared_ptr<redlock::Observer> log_of(const Settings& settings, std::string hint) {
-    using redlock::Level;
-    const Level least = settings.verbosity == 0   ? Level::error
-                        : settings.verbosity == 1 ? Level::info
-                                                  : Level::debug;
-    return redlock::log_to(
-        [least, hint = std::move(hint)](Level level, std::string_view text) mutable {
-            if (text.starts_with("acquired") || text.starts_with("unlocked"))
-                level = std::max(level, Level::info);
-            // run() itself says why it got no lock.
-            if (level >= least && !text.starts_with("failed to lock")) say(std::string{text});
-            if (level == Level::warning && !hint.empty() && is_refused_login(text)) {
-                say("a node refused the login: " + std::exchange(hint, {}));
-            }
-        },
-        settings.verbosity == 0 ? Level::warning : Level::debug);
-}
+class Log final : public redlock::detail::CombinedObserver {
+   public:
+    Log(int verbosity, std::string hint)
+        : CombinedObserver{{log_from(verbosity == 0   ? Level::error
+                                     : verbosity == 1 ? Level::info
+                                                      : Level::debug)}},
+          steps_{log_from(verbosity == 0 ? Level::error : Level::debug)},
+          hint_{std::move(hint)} {}
+
+    void on_acquired(const redlock::AcquiredEvent& event) override {
+        if (event.way == redlock::AcquiredEvent::Way::granted) return steps_->on_acquired(event);
+        CombinedObserver::on_acquired(event);
+    }
+
+    void on_released(const redlock::ReleasedEvent& event) override {
+        if (event.way == redlock::ReleasedEvent::Way::unlocked) return steps_->on_released(event);
+        CombinedObserver::on_released(event);
+    }
+
+    /// run() itself says why it got no lock.
+    void on_not_acquired(const redlock::NotAcquiredEvent& /*event*/) override {}
+
+    void on_node_down(const redlock::NodeEvent& event) override {
+        CombinedObserver::on_node_down(event);
+        if (!hint_.empty() && is_refused_login(event.detail) && !has_hinted_.exchange(true))
+            say("a node refused the login: " + hint_);
+    }
+
+   private:
+    using Level = redlock::Level;
+
+    static std::shared_ptr<Observer> log_from(Level least) {
+        return redlock::log_to([](Level /*level*/, std::string_view text) { say(std::string{text}); }, least);
+    }
+
+    const std::shared_ptr<Observer> steps_;  ///< one --verbose already shows the lock and the unlock
+    const std::string hint_;
+    std::atomic<bool> has_hinted_{false};
+};
 
 }  // namespace
 
@@ -85,7 +109,7 @@ redlock::Options options_of(const Settings& settings, const redlock::Endpoints& 
     options.owner = owner_of_this_process();
     options.validate();
     add_tls(options, settings, nodes);
-    options.observer = log_of(settings, add_credentials(options, settings, nodes));
+    options.observer = std::make_shared<Log>(settings.verbosity, add_credentials(options, settings, nodes));
     return options;
 }
 

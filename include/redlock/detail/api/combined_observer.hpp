@@ -11,7 +11,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-class CombinedObserver final : public Observer {
+class CombinedObserver : public Observer {
    public:
     using List = std::vector<std::shared_ptr<Observer>>;
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The texts of TLS faults. check() recognizes a fault by them.
+// The texts of TLS faults. check() looks up the wording of a remedy by them.
 #pragma once
 
 #include <string_view>

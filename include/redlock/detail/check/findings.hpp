@@ -81,38 +81,37 @@ class NodeExamination {
 
     static constexpr std::string_view no_vote =
         "it cannot vote; if a majority of the nodes cannot, no lock can be acquired";
-    static constexpr std::string_view no_descriptors = "Too many open files";  // EMFILE
 
     void examine_absence() {
         const std::string_view fault = facts_.fault;
-        if (fault.starts_with(not_a_master.text) || fault.starts_with("READONLY")) return found_replica();
-        if (fault.starts_with(a_sentinel.text)) return found_sentinel();
-        if (facts_.same_server_as && fault == same_server.text) return found_same_server();
+        const Cause cause = facts_.cause;
+        if (cause == Cause::replica || fault.starts_with("READONLY")) return found_replica();
+        if (cause == Cause::sentinel) return found_sentinel();
+        if (facts_.same_server_as && cause == Cause::same_server) return found_same_server();
         if (is_cluster_error(fault)) return found_cluster_error(fault);
-        if (fault.starts_with(no_release) || fault.starts_with(no_scripts)) return found_no_scripts();
-        if (facts_.cause == Cause::tls) return found_unusable(Code::tls_failed, tls_remedy(fault));
-        if (facts_.cause == Cause::credentials) {
+        if (cause == Cause::no_scripts) return found_no_scripts();
+        if (is_tls(cause)) return found_unusable(Code::tls_failed, tls_remedy(fault));
+        if (cause == Cause::credentials) {
             return found_unusable(Code::login_refused,
                                   "check Options::credentials: it is called with the node for each login, "
                                   "and must return within connect_timeout");
         }
-        if (fault.starts_with(a_stranger.text))
+        if (cause == Cause::stranger)
             return found(Severity::error, Code::not_a_master, facts_.fault, no_vote,
                          std::string{address_remedy(fault)});
         if (facts_.vote == Vote::refused) return found_unusable(Code::login_refused, refusal_remedy());
         if (fault.find(tls_fault::silent_end) != std::string_view::npos)
             return found_unusable(Code::unreachable, silent_end_remedy);
-        if (facts_.cause == Cause::seeds) {
+        if (cause == Cause::seeds) {
             return found_unusable(
                 facts_.vote == Vote::timeout ? Code::no_answer : Code::unreachable,
                 facts_.is_cluster()
                     ? "start the cluster, or correct its hosts and ports in the URI, or the firewall"
                     : "start the sentinels, or correct their hosts and ports in the URI, or the firewall");
         }
-        if (fault.starts_with(backlog_full)) {
+        if (cause == Cause::backlog_full)
             return found_unusable(Code::no_answer, "raise Options::backlog, or make fewer concurrent calls");
-        }
-        if (fault.starts_with(no_descriptors)) {
+        if (cause == Cause::no_descriptors) {
             return found_unusable(
                 Code::unreachable,
                 "raise the limit of this process (ulimit -n), or look for leaked descriptors");
@@ -153,7 +152,7 @@ class NodeExamination {
     }
 
     void found_replica() {
-        const bool has_details = facts_.fault.starts_with(not_a_master.text);  // the fault names its master
+        const bool has_details = facts_.cause == Cause::replica;  // the fault names its master
         found(Severity::error, Code::not_a_master,
               has_details ? facts_.fault : std::string{not_a_master.text}, no_vote,
               "put its master in the URI, or use redis+sentinel:// if sentinels manage it; promote it only "

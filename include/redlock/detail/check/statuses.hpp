@@ -5,7 +5,6 @@
 #include <chrono>
 #include <cstddef>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "redlock/detail/base/lazy.hpp"
@@ -18,16 +17,11 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-[[nodiscard]] inline NodeStatus::Role role_from_fault(std::string_view fault) noexcept {
-    if (fault == not_a_master.text) return NodeStatus::Role::replica;
-    return fault == a_sentinel.text ? NodeStatus::Role::sentinel : NodeStatus::Role::unknown;
-}
-
 /// `ballot` is the node's answer to TIME. Only the driver may call this.
 [[nodiscard]] inline NodeStatus status_of(Scheduler& scheduler, std::size_t i, const Ballot& ballot) {
     using State = NodeStatus::State;
     const auto& node = scheduler.nodes()[i];
-    const std::string fault{scheduler.transport().fault(i).text};
+    const Fault fault = scheduler.transport().fault(i);
     NodeStatus status;
     status.endpoint = scheduler.transport().endpoint(i);
     status.latency = ballot.latency;
@@ -35,8 +29,10 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     status.pending_releases = node.pending_releases.load().count;
     status.last_fault = node.last_fault;
     if (!node.is_up || node.is_duplicate) {
-        status.detail = ballot.text.empty() ? fault : ballot.text;
-        status.role = role_from_fault(status.detail);
+        status.detail = ballot.text.empty() ? fault.text : ballot.text;
+        const Cause cause = ballot.text.empty() ? fault.cause : ballot.cause;
+        if (cause == Cause::replica) status.role = NodeStatus::Role::replica;
+        if (cause == Cause::sentinel) status.role = NodeStatus::Role::sentinel;
         return status;
     }
     status.role = NodeStatus::Role::master;
@@ -61,7 +57,8 @@ template <class = Lazy>
 Task<std::vector<NodeStatus>> gather_statuses(Scheduler& scheduler) {
     const auto connect_by = scheduler.now() + scheduler.options().connect_timeout;
     co_await scheduler.next_turn(nullptr);
-    if (scheduler.nodes().lacks_connections()) co_await scheduler.connections_until(connect_by, nullptr);
+    if (scheduler.nodes().connect_quorum() == Sent::connecting)
+        co_await scheduler.connections_until(connect_by, nullptr);
     const auto started = scheduler.now();
     auto round =
         scheduler.context().make_round(time_command(), started, started + scheduler.deadlines().limit({}));

@@ -218,7 +218,8 @@ class Survey {
 
     [[nodiscard]] NodeFacts facts_of_absent(std::size_t i) const {
         const Ballot& ballot = absent_since_[i]->ballots[i];
-        NodeFacts facts{std::string{scheduler_.transport().endpoint(i)}, false, ballot.vote, ballot.text};
+        NodeFacts facts{std::string{scheduler_.transport().endpoint(i)}, false, ballot.vote, ballot.text,
+                        ballot.cause};
         if (facts.vote == Vote::timeout && facts.fault.empty()) {
             const auto waited = std::chrono::duration_cast<std::chrono::milliseconds>(
                 scheduler_.now() - (absent_since_[i] == contact_ ? contact_->started : asked_at_));
@@ -230,10 +231,12 @@ class Survey {
         return facts;
     }
 
-    /// Replaces a bare timeout by the connection's own fault, if that is more specific.
+    /// If the connection has failed because of a setting, that says more than the ballot.
     void add_cause(std::size_t i, NodeFacts& facts) const {
         const Fault fault = scheduler_.transport().fault(i);
-        if (scheduler_.nodes()[i].is_up || fault.cause == Cause::other) return;
+        const bool is_setting =
+            is_tls(fault.cause) || fault.cause == Cause::credentials || fault.cause == Cause::seeds;
+        if (scheduler_.nodes()[i].is_up || !is_setting) return;
         facts.vote = fault.vote;
         facts.fault = fault.text;
         facts.cause = fault.cause;

@@ -214,14 +214,14 @@ class Scheduler : protected TransportEvents, private NodesEvents {
         if (suspended->continuation && suspended->has_deadline) timers_.add(suspended);
         if (kind == Kind::slot) return window_.wait(Ref<Ticket>{static_cast<Ticket*>(suspended.get())});
         if (kind == Kind::connections) {
-            if (!nodes_.lacks_connections()) return resume(*suspended);
+            if (nodes_.connect_quorum() != Sent::connecting) return resume(*suspended);
             return awaiting_connections_.push_back(std::move(suspended));
         }
         if (kind != Kind::round) return;
 
         const RoundPtr round{static_cast<Round*>(suspended.get())};
         if (round->traits().is_release && round->keys) round->keys->is_unwanted = true;
-        if (round->if_unconnected != IfUnconnected::send && nodes_.lacks_connections()) {
+        if (round->if_unconnected != IfUnconnected::send && nodes_.connect_quorum() == Sent::connecting) {
             if (round->if_unconnected == IfUnconnected::defer) return resume(*round, Verdict::deferred);
             round->patience.reset();
             move_deadline(*round, round->deadline + options().connect_timeout);
@@ -268,7 +268,7 @@ class Scheduler : protected TransportEvents, private NodesEvents {
     void on_new_deadline(Round& round, TimePoint deadline) override { move_deadline(round, deadline); }
     void on_login(std::size_t node) override { events_.on_login(node); }
     void on_connection_changed() override {
-        if (awaiting_connections_.empty() || nodes_.lacks_connections()) return;
+        if (awaiting_connections_.empty() || nodes_.connect_quorum() == Sent::connecting) return;
         for (const SuspendedPtr& suspended : std::exchange(awaiting_connections_, {})) resume(*suspended);
     }
 

@@ -95,6 +95,7 @@ REDLOCK_INLINE void Engine::drain(TimePoint until) noexcept {
     const auto silence_limit =
         std::min<std::chrono::nanoseconds>(std::chrono::nanoseconds{close_timeout} / 4, node_timeout);
     for (Closing closing{nodes(), transport(), silence_limit};;) {
+        closing.reconnect();
         const bool lacks_quorum = !inbox_.empty() || closing.awaits_quorum();
         const TimePoint end = lacks_quorum ? last_of(until, close_by) : until;
         if (is_over(end) || !(lacks_quorum || closing.awaits_healthy_node())) return;

@@ -16,7 +16,6 @@
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/hash.hpp"
-#include "redlock/detail/base/tls_faults.hpp"
 #include "redlock/detail/hiredis/discovery/discovery.hpp"
 #include "redlock/detail/hiredis/discovery/master_search.hpp"
 #include "redlock/detail/hiredis/login.hpp"
@@ -275,7 +274,7 @@ class ConnectAttempt {
             stage_ = Stage::connecting;
             return true;
         }
-        note({Vote::unreachable, stream_->error()});
+        note(stream_->fault());
         stream_.reset();
         return false;
     }
@@ -296,8 +295,9 @@ class ConnectAttempt {
             stream_->flush();
             return accept_if_done();
         }
-        const std::string why = stream_->error();
-        if (!take_early_error()) hang_up({Vote::unreachable, why}, false);
+        StoredFault why;
+        why.set(stream_->fault());
+        if (!take_early_error()) hang_up(why.view(), false);
     }
 
     /// Returns true if the server sent an error and hung up before we sent anything. That error is the fault.
@@ -344,7 +344,7 @@ class ConnectAttempt {
             switch (login_->take(*reply, stream_->out())) {
                 case Login::Outcome::in_progress: stream_->flush(); break;
                 case Login::Outcome::done: return accept();
-                case Login::Outcome::failed: return refuse(login_->text());
+                case Login::Outcome::failed: return refuse(login_->text(), login_->cause());
             }
         }
     }
@@ -356,7 +356,7 @@ class ConnectAttempt {
         if (has_sentinels && !search_.may_be(*route_.discovery->master(), info)) return refuse(a_stranger);
         if (!info.is_master) return refuse(not_a_master);
         if (info.scripts == Scripts::never && route_.addresses.left() > 0) {
-            return refuse(joined({no_scripts, info.scripts_refusal}));
+            return refuse(joined({no_scripts, info.scripts_refusal}), Cause::no_scripts);
         }
         if (route_.discovery) search_.forgive();
         REDLOCK_ASSERT(stage_ == Stage::logging_in);
@@ -364,7 +364,9 @@ class ConnectAttempt {
         return false;
     }
 
-    bool refuse(std::string_view text) { return refuse({Vote::refused, text.empty() ? empty_error : text}); }
+    bool refuse(std::string_view text, Cause cause = Cause::other) {
+        return refuse({Vote::refused, text.empty() ? empty_error : text, cause});
+    }
     bool refuse(const Fault& fault) {
         note(fault);
         try_next();
@@ -380,13 +382,13 @@ class ConnectAttempt {
     void on_end() {
         const std::string text = server_.port != 0 ? stream_->error_with_tls_hint() : stream_->error();
         const Fault fault = stream_->fault_at_end(text);
-        hang_up(fault.cause == Cause::tls ? fault : last_error_or(fault));
+        hang_up(is_tls(fault.cause) ? fault : last_error_or(fault));
     }
 
     /// If a server hangs up on the script probes, they are skipped for a while, and for the rest of this
     /// attempt even if it reaches a different server.
     void hang_up(const Fault& fault, bool was_connected = true) {
-        if (fault.text.starts_with(tls_fault::other_name) && search_.next_name()) {
+        if (fault.cause == Cause::tls_name && search_.next_name()) {
             if (open()) return;
         } else if (auto session = was_connected ? stream_->without_resumption() : nullptr) {
             if (open(std::move(session))) return;
@@ -405,9 +407,7 @@ class ConnectAttempt {
     [[gnu::noinline]] void note(const Fault& fault) {
         const auto weight = [](const Fault& one) {
             if (one.vote != Vote::refused) return one.vote == Vote::timeout ? 1 : 0;
-            const bool is_lesser =
-                one.text.starts_with(tls_fault::other_name) || one.text.starts_with(a_stranger.text);
-            return is_lesser ? 2 : 3;
+            return one.cause == Cause::tls_name || one.cause == Cause::stranger ? 2 : 3;
         };
         if (has_fault_ && weight(fault) <= weight(fault_.view())) return;
         fault_.set(fault);

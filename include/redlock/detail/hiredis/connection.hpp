@@ -348,16 +348,16 @@ class Connection {
         do {
             const Received::Kind received = stream_->receive();
             if (received == Received::Kind::nothing) break;
-            if (received == Received::Kind::end) return on_closed(stream_->error(), events);
+            if (received == Received::Kind::end) return on_closed(stream_->fault(), events);
             note_sign_of_life();
             if (!take_replies(events)) return;
         } while (stream_->may_hold_more());
-        if (stream_->is_broken()) on_closed(closed_by_node, events);
+        if (stream_->is_broken()) on_closed({Vote::unreachable, closed_by_node}, events);
     }
 
     /// A full server says so in its first reply and then hangs up (R29). Sent requests may have run.
-    void on_closed(std::string_view error, TransportEvents& events) {
-        fault_.set({Vote::unreachable, refusal_.empty() ? error : refusal_});
+    void on_closed(const Fault& fault, TransportEvents& events) {
+        fault_.set(refusal_.empty() ? fault : Fault{Vote::unreachable, refusal_});
         end_stream();
         report_down(events);
     }

@@ -119,10 +119,7 @@ class Login {
     [[nodiscard]] Outcome take(const redisReply& reply, OutBuffer& out) {
         const Step step = steps_[answered_++];
         text_.clear();
-        if (step == Step::member && is_stranger(reply)) {
-            text_ = a_stranger.text;
-            return Outcome::failed;
-        }
+        if (step == Step::member && is_stranger(reply)) return fail(a_stranger);
         if (reply.type == REDIS_REPLY_ERROR) {
             text_ = credentials_.scrubbed(hiredis::text_of(reply));
             if (step == Step::slot_mark && is_forbidden_in_scripts(text_)) text_ += no_time_in_scripts;
@@ -131,10 +128,7 @@ class Login {
         note(step, reply);
         if (step == Step::info_replication && info_.is_promotion_recent)
             send(out, Step::info_stats, {"INFO", "stats"});
-        if (is_sentinel_) {
-            text_ = a_sentinel.text;
-            return Outcome::failed;
-        }
+        if (is_sentinel_) return fail(a_sentinel);
         if (is_over() && !has_sent_rest_) {
             end_previous(out);
             send_rest(out);
@@ -151,6 +145,7 @@ class Login {
 
     /// Returns the last reply if it was an error. If the server hangs up next, that is the reason (R29).
     [[nodiscard]] const std::string& text() const noexcept { return text_; }
+    [[nodiscard]] Cause cause() const noexcept { return cause_; }
     [[nodiscard]] bool is_over() const noexcept { return answered_ == sent_; }
     [[nodiscard]] bool was_answered() const noexcept { return answered_ > 0; }
     /// Returns true if only script probes are unanswered. Some servers treat those as an attack.
@@ -399,6 +394,12 @@ class Login {
             refused_[static_cast<std::size_t>(*question)] = true;
     }
 
+    [[nodiscard]] Outcome fail(const Fault& fault) {
+        text_ = fault.text;
+        cause_ = fault.cause;
+        return Outcome::failed;
+    }
+
     [[nodiscard]] Outcome fail(Step step, std::string_view text) {
         if (step != Step::subscribe) return Outcome::failed;
         note_refusal(step, text);  // SUBSCRIBE is the last command
@@ -434,6 +435,7 @@ class Login {
     std::int64_t id_ = 0;
     std::string member_;  ///< see expect_member()
     std::string text_;
+    Cause cause_ = Cause::other;
     bool is_sentinel_ = false;
     bool has_ended_previous_ = false;
     bool has_sent_rest_ = false;

@@ -60,6 +60,7 @@ class Socket final : public ByteStream {
    public:
     /// Starts connecting. `outer` holds the OuterHandle that may watch this socket, and must outlive it.
     Socket(const HostPort& server, const OuterHandleSlot& outer) : Socket{outer} {
+        errno = 0;  // not every error of hiredis sets it
         if (server.port == 0) {
             connect_to_path(server.host);
         } else {
@@ -81,6 +82,7 @@ class Socket final : public ByteStream {
     }
 
     [[nodiscard]] int connect_error() noexcept override {
+        if (!error_.empty()) return errno_;
         int error = 0;
         socklen_t size = sizeof error;
         return ::getsockopt(fd_, SOL_SOCKET, SO_ERROR, &error, &size) != 0 ? errno : error;
@@ -110,7 +112,6 @@ class Socket final : public ByteStream {
     explicit Socket(const OuterHandleSlot& outer) noexcept : outer_{outer} {}
 
     void connect_to_path(const std::string& path) {
-        errno = 0;  // not every error of hiredis sets it
         take_from(redisConnectUnixNonBlock(path.c_str()));
         // A unix socket connects at once or never, but some hiredis versions take EAGAIN for "in progress".
         const bool is_refused = fd_ < 0 ? errno == EAGAIN : !has_peer();
@@ -123,6 +124,7 @@ class Socket final : public ByteStream {
             return;
         }
         if (context->err != 0) {
+            errno_ = errno;
             error_ = context->errstr;
             redisFree(context);
             return;
@@ -156,6 +158,7 @@ class Socket final : public ByteStream {
     int fd_ = -1;
     ino_t inode_ = 0;
     std::string error_;  ///< why the connect could not start
+    int errno_ = 0;
     const OuterHandleSlot& outer_;
 };
 

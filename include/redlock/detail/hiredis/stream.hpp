@@ -5,6 +5,7 @@
 #include <poll.h>
 
 #include <array>
+#include <cerrno>
 #include <cstddef>
 #include <cstring>
 #include <memory>
@@ -47,6 +48,7 @@ class Stream {
     /// If `bytes` could not start connecting, error() says why. `session` is null without TLS.
     [[gnu::noinline]] Stream(std::unique_ptr<ByteStream> bytes, std::unique_ptr<TlsSession> session)
         : bytes_{std::move(bytes)}, error_{bytes_->error()} {
+        if (!error_.empty()) errno_ = bytes_->connect_error();
         if (session) tls_ = std::make_unique<TlsStream>(*bytes_, std::move(session));
         if (error_.empty() && !replies_.is_usable()) error_ = "out of memory";
     }
@@ -58,6 +60,14 @@ class Stream {
 
     /// Why the stream could not connect, why it ended, or why its last bytes are not a reply.
     [[nodiscard]] const std::string& error() const noexcept { return error_; }
+    /// Returns error() as the fault of a stream that could not connect, or has ended.
+    [[nodiscard]] Fault fault() const noexcept {
+        const bool has_no_route = errno_ == EHOSTUNREACH || errno_ == ENETUNREACH;
+        return {Vote::unreachable, error_,
+                has_no_route       ? Cause::no_route
+                : errno_ == EMFILE ? Cause::no_descriptors
+                                   : Cause::other};
+    }
     void abandon() const noexcept {
         bytes_->abandon();
         if (second) second->abandon();
@@ -78,9 +88,9 @@ class Stream {
     /// Call when the socket first becomes writable. Returns true if it is connected.
     [[nodiscard]] bool finish_connect() {
         second.reset();
-        const int error = bytes_->connect_error();
-        if (error != 0) error_ = std::strerror(error);
-        return error == 0;
+        errno_ = bytes_->connect_error();
+        if (errno_ != 0) error_ = std::strerror(errno_);
+        return errno_ == 0;
     }
 
     // ---- writing -----------------------------------------------------------------------------------
@@ -114,7 +124,8 @@ class Stream {
         const Received received = tls_ ? tls_->receive(buffer) : bytes_->receive(buffer);
         may_hold_more_ = received.size == buffer.size() || received.holds_more;
         if (received.kind == Received::Kind::end) {
-            error_ = received.error == 0 ? closed_by_node : std::strerror(received.error);
+            errno_ = received.error;
+            error_ = errno_ == 0 ? closed_by_node : std::strerror(errno_);
             if (tls_ && !tls_->error().empty()) error_ = tls_->error();
         }
         if (received.kind == Received::Kind::bytes) {
@@ -153,8 +164,9 @@ class Stream {
 
     /// Returns the fault for a stream that has ended, with `text` as its text.
     [[nodiscard]] Fault fault_at_end(std::string_view text) const noexcept {
-        if (tls_ && tls_->is_refusal()) return {Vote::refused, text, Cause::tls};
-        return {Vote::unreachable, text, is_in_handshake() ? Cause::tls : Cause::other};
+        if (tls_ && tls_->is_refusal())
+            return {Vote::refused, text, tls_->session()->is_for_other_name() ? Cause::tls_name : Cause::tls};
+        return {Vote::unreachable, text, is_in_handshake() ? Cause::tls : fault().cause};
     }
 
     /// Returns the fault for a malformed reply, which may be the alert of a server that expects TLS.
@@ -170,6 +182,7 @@ class Stream {
     OutBuffer out_;
     ReplyReader replies_;
     std::string error_;
+    int errno_ = 0;  ///< the number behind error_, if it has one
     std::optional<char> first_byte_;
     bool is_broken_ = false;
     bool may_hold_more_ = false;

@@ -51,7 +51,8 @@ class ByteStream {
     [[nodiscard]] virtual const std::string& error() const noexcept = 0;
     /// The descriptor to pass to System::wait().
     [[nodiscard]] virtual int fd() const noexcept = 0;
-    /// Call when the stream first becomes writable. Returns 0 if it is connected, or else an errno.
+    /// Call it when the stream first becomes writable, or after error(). Returns the errno of the connect, or
+    /// 0.
     [[nodiscard]] virtual int connect_error() = 0;
     /// Returns how many bytes were accepted, or -1 if the stream is broken.
     [[nodiscard]] virtual std::ptrdiff_t send(std::string_view bytes) = 0;

@@ -293,7 +293,7 @@ class Algorithm {
         while (!names_holder(round->ballots)) {
             tie.note(round->ballots);
             // All resources have the same arbiter here, because lists of resources may overlap.
-            const auto arbiter = scheduler_.nodes().arbiter_for({}, tie.blocked());
+            const auto arbiter = scheduler_.nodes().pick_arbiter({}, tie.blocked());
             const bool was_probe = round->command.kind() == Command::Kind::probe;
             const Step step = arbiter ? tie.next(round->ballots[*arbiter].vote, was_probe) : Step::back_off;
             if (step == Step::back_off) {

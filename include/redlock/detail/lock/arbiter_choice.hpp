@@ -27,7 +27,7 @@ class ArbiterChoice {
         const std::optional<std::size_t> last = std::exchange(node_, std::nullopt);
         if (last && votes[*last].vote == Vote::timeout) silent_[*last] = true;
         if ((has(Vote::granted) && has(Vote::denied)) || (last && silent_[*last]))
-            node_ = nodes.arbiter_for(resource, silent_);
+            node_ = nodes.pick_arbiter(resource, silent_);
     }
 
    private:

@@ -56,11 +56,11 @@ class Attempts {
         const auto is_worth_it = [&] {
             return !result && result.error() == errc::unreachable && failed &&
                    failed->command.kind() != Command::Kind::commit &&
-                   !has_passed(connect_by, scheduler_.now()) &&
-                   scheduler_.nodes().has_lost_connections(*failed);
+                   !has_passed(connect_by, scheduler_.now());
         };
         attempt.arbiter.reset();
         for (std::size_t i = 0; i < scheduler_.size() && is_worth_it(); ++i) {
+            if (!scheduler_.nodes().try_reconnect(*failed)) break;
             const Verdict waited = co_await scheduler_.connections_until(connect_by, call);
             if (waited == Verdict::cancelled)
                 result = Failure{errc::cancelled, describe(*claim), result.error().nodes()};

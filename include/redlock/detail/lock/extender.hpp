@@ -27,7 +27,7 @@ Task<ChangeStart> begin_in_order(Scheduler& scheduler, Lease& lease, Change& cha
     // Only the driver may use the queue. The running change may have finished by then.
     co_await scheduler.next_turn(nullptr);
     if (const ChangeStart start = begin(); start != ChangeStart::busy) co_return start;
-    if (scheduler.nodes().lacks_connections()) {  // the one in progress is waiting for them
+    if (scheduler.nodes().connect_quorum() == Sent::connecting) {  // the one in progress is waiting for them
         change.deadline = change.deadline + scheduler.options().connect_timeout;
     }
     change.in_queue = make_ref<Suspended>(change.deadline);
@@ -184,7 +184,10 @@ class Extender {
             events_.on_lease_confirmed(lease);
             return result;
         }
-        if (!result && result.error() == errc::lost) return result;
+        if (!result && result.error() == errc::lost) {
+            lease->expire_if_due(scheduler_.now());  // so that the next event does not count it as held
+            return result;
+        }
         if (lease->state() == LeaseState::released)
             return failure_of(errc::lost, *lease->claim, round, " was released during the extension");
         return result ? failure_of(errc::unknown, *lease->claim, round) : result;

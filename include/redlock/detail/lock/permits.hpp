@@ -92,7 +92,7 @@ class Permits {
             attempt.is_last = next.breaks_tie;
             permit = choose_next(*pool, std::move(next.permits), permit, *failed);
             has_met_contender = has_met_contender || failed->tally.granted() > 0;
-            attempt.arbiter = has_met_contender && !is_last_of_call ? arbiter_for(*pool) : std::nullopt;
+            attempt.arbiter = has_met_contender && !is_last_of_call ? pick_arbiter(*pool) : std::nullopt;
             result = co_await ask_for(pool, permit, attempt, rest, call, failed);
             REDLOCK_MARK("late_permit_of_last_attempt",
                          result && attempt.waits_out_stalls && is_last_of_call &&
@@ -144,8 +144,8 @@ class Permits {
         return pools_.choose_among(pool, free, fraction);
     }
 
-    [[nodiscard]] std::optional<std::size_t> arbiter_for(const Claim& pool) const {
-        return scheduler_.nodes().arbiter_for(pool.resources.front(), std::vector<bool>(scheduler_.size()));
+    [[nodiscard]] std::optional<std::size_t> pick_arbiter(const Claim& pool) {
+        return scheduler_.nodes().pick_arbiter(pool.resources.front(), std::vector<bool>(scheduler_.size()));
     }
 
     /// Returns the query that is in progress, or else a new one. It resumes `answered` when it ends.

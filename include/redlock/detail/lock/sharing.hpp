@@ -160,9 +160,11 @@ class Sharing {
                                        scheduler_.nodes().reports(round->ballots)}};
     }
 
-    /// Votes for each node that is down, hung or in quarantine. Only a node itself can say no.
-    void exclude_non_voters(Round& round) const {
+    /// Connects to the nodes, and votes for each that is down, hung or in quarantine. Only a node itself can
+    /// say no.
+    void exclude_non_voters(Round& round) {
         for (std::size_t i = 0; i < scheduler_.size(); ++i) {
+            scheduler_.nodes()[i].ensure_connected();
             Ballot ballot = scheduler_.nodes()[i].expected_vote();
             if (ballot.vote == Vote::pending) continue;
             round.set_vote(i, ballot.vote);

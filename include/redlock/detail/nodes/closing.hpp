@@ -2,10 +2,8 @@
 // Decides what a client that is being destroyed still waits for (R69).
 #pragma once
 
-#include <cerrno>
 #include <chrono>
 #include <cstddef>
-#include <cstring>
 
 #include "redlock/detail/nodes/node.hpp"
 #include "redlock/detail/nodes/nodes.hpp"
@@ -21,9 +19,14 @@ class Closing {
     Closing(Nodes& nodes, TransportBase& transport, std::chrono::nanoseconds silence_limit)
         : nodes_{nodes}, transport_{transport}, silence_limit_{silence_limit} {
         for (std::size_t i = 0; i < transport_.size(); ++i) {
-            if (nodes_[i].is_up || !owes_release(i)) continue;
-            transport_.shorten_backoff(i, {});
-            nodes_[i].ensure_connected();
+            if (!nodes_[i].is_up && owes_release(i)) transport_.shorten_backoff(i, {});
+        }
+    }
+
+    /// Call it before awaits_quorum().
+    void reconnect() {
+        for (std::size_t i = 0; i < transport_.size(); ++i) {
+            if (!nodes_[i].is_up && owes_release(i)) nodes_[i].ensure_connected();
         }
     }
 
@@ -65,12 +68,11 @@ class Closing {
 
     /// Returns true if the node has just refused a connection or a release. A missing route may return.
     [[nodiscard]] bool refuses(std::size_t i) const {
-        Node& node = nodes_[i];
+        const Node& node = nodes_[i];
         if (node.is_up) return node.pending_releases.are_paused();
-        if (node.ensure_connected() != Sent::down) return false;
+        if (node.connect_state != Sent::down) return false;
         const Fault fault = transport_.fault(i);
-        const auto says = [&](int error) { return fault.text.starts_with(std::strerror(error)); };
-        return fault.vote != Vote::timeout && !says(EHOSTUNREACH) && !says(ENETUNREACH);
+        return fault.vote != Vote::timeout && fault.cause != Cause::no_route;
     }
 
     Nodes& nodes_;

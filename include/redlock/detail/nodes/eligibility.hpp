@@ -27,7 +27,8 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 }
 
 /// If two nodes lead to one server, one of them gets this instead of a vote (R24).
-inline constexpr Fault same_server{Vote::refused, "it is the same server as another node"};
+inline constexpr Fault same_server{Vote::refused, "it is the same server as another node",
+                                   Cause::same_server};
 
 /// A grant does not count if the INFO that follows it fails (R25).
 inline constexpr Fault role_unconfirmed{Vote::refused, "it did not confirm its role; is INFO permitted?"};

@@ -51,6 +51,7 @@ class Node {
     }
 
     bool is_up = false;
+    Sent connect_state = Sent::down;  ///< what ensure_connected() last returned
     Link link;
     RequestQueue in_flight;  ///< given to the transport; replies come in this order
     RequestQueue unsent;     ///< waiting for a connection
@@ -81,10 +82,10 @@ class Node {
     Sent ensure_connected() {
         const bool is_in_use = is_up && !in_flight.empty();
         // The driver has just read a connection in use (R57). With seeds, its server may need confirming.
-        if (is_in_use && !eligibility.is_replaceable()) return Sent::accepted;
-        const Sent state = transport().connect(index_);
-        if (state != Sent::accepted && !is_in_use) is_up = false;
-        return state;
+        connect_state =
+            is_in_use && !eligibility.is_replaceable() ? Sent::accepted : transport().connect(index_);
+        if (connect_state != Sent::accepted && !is_in_use) is_up = false;
+        return connect_state;
     }
 
     /// Sends the round, queues it for the next connection, or records why the node cannot vote.
@@ -98,7 +99,7 @@ class Node {
             if (reporter) reporter->on_down(transport().fault(index_).text);
             return fail(round, transport().fault(index_));
         }
-        if (!has_room_for(*round)) return fail(round, {Vote::timeout, backlog_full});
+        if (!has_room_for(*round)) return fail(round, backlog_full);
         must_wait ? unsent.push(round) : send(round);
     }
 
@@ -132,8 +133,9 @@ class Node {
     }
 
     /// Returns why the node would not vote on an acquire now. The vote is pending if it would.
-    [[nodiscard]] Ballot expected_vote() {
-        if (ensure_connected() != Sent::accepted) {
+    /// Call ensure_connected() first.
+    [[nodiscard]] Ballot expected_vote() const {
+        if (connect_state != Sent::accepted) {
             const Fault fault = transport().fault(index_);
             return {fault.vote, std::string{fault.text}};
         }
@@ -144,6 +146,7 @@ class Node {
     /// If a connect hangs after an earlier one failed, gives that failure as the reason for the timeout.
     void explain_timeout(Ballot& ballot) const noexcept {
         if (is_up || transport().is_promising(index_)) return;
+        ballot.cause = transport().fault(index_).cause;
         try {
             ballot.text = transport().fault(index_).text;
         } catch (const std::bad_alloc&) {  // leave the reason empty
@@ -185,7 +188,7 @@ class Node {
         if (!info.is_master) return disconnect(not_a_master);
         if (info.scripts == Scripts::never) {
             const std::string text = joined({no_release, info.scripts_refusal});
-            return disconnect({Vote::refused, text});
+            return disconnect({Vote::refused, text, Cause::no_scripts});
         }
         // If two nodes lead to one server, the later one in the list disconnects and looks its address up
         // again. If the other's connection is old, the other yields instead, because its address may have
@@ -221,8 +224,8 @@ class Node {
         if (reporter) reporter->on_down(text);
         auto lost = in_flight.take_all();
         auto queued = unsent.take_all();
-        while (!lost.empty()) on_cut(lost.pop(), {fault.vote, text});
-        while (!queued.empty()) fail(queued.pop(), {fault.vote, text});
+        while (!lost.empty()) on_cut(lost.pop(), {fault.vote, text, fault.cause});
+        while (!queued.empty()) fail(queued.pop(), {fault.vote, text, fault.cause});
         owner_.on_connection_changed();
     }
 

@@ -75,7 +75,7 @@ class Nodes final : private NodeOwner {
     void on_due(Round& round) {
         if (round.is_cut_acquire()) {
             const bool has_time = round.age(read_until_) < context_.options().connect_timeout;
-            if (has_time && has_lost_connections(round)) return;  // a new attempt is quicker (R9)
+            if (has_time && try_reconnect(round)) return;  // a new attempt is quicker (R9)
             deadlines_.wait_for_quorum(round);
             if (!has_passed(round.deadline, read_until_)) return;
         }
@@ -124,8 +124,8 @@ class Nodes final : private NodeOwner {
 
     // ---- connections and servers -------------------------------------------------------------------
 
-    /// Returns true if less than a quorum is connected, but a quorum soon may be.
-    [[nodiscard]] bool lacks_connections() {
+    /// Starts connects until a quorum is connected. Returns Sent::connecting if it is worth waiting for them.
+    [[nodiscard]] Sent connect_quorum() {
         std::size_t connected = 0;
         std::size_t promised = 0;
         const std::size_t quorum = quorum_of(nodes_.size());
@@ -134,12 +134,13 @@ class Nodes final : private NodeOwner {
             if (state == Sent::accepted) ++connected;
             if (state == Sent::connecting && context_.transport().is_promising(i)) ++promised;
         }
-        return connected < quorum && connected + promised >= quorum;
+        if (connected >= quorum) return Sent::accepted;
+        return connected + promised >= quorum ? Sent::connecting : Sent::down;
     }
 
-    /// Returns true if the round lacks a quorum only because connections have ended, and new ones may serve.
-    /// A node without a vote counts only if the round has ended before its time.
-    [[nodiscard]] bool has_lost_connections(const Round& round) {
+    /// If the round has lost connections, reconnects. Returns true if another try may then reach a quorum. A
+    /// node without a vote counts only if the round has ended before its time.
+    [[nodiscard]] bool try_reconnect(const Round& round) {
         if (!round.was_cut()) return false;
         std::size_t usable = 0;
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
@@ -171,10 +172,10 @@ class Nodes final : private NodeOwner {
         return !has_quorum([&](const Node& node) { return !node.in_flight.has_waited(time, read_until_); });
     }
 
-    /// Returns the node that all contenders for `resource` ask first. A hash of resource and server picks it
-    /// from the nodes that are connected, answer, may vote, and are not to be avoided.
-    [[nodiscard]] std::optional<std::size_t> arbiter_for(std::string_view resource,
-                                                         const std::vector<bool>& avoid) {
+    /// Connects to the nodes that are not to be avoided, and picks the one that all contenders for `resource`
+    /// ask first. A hash of resource and server picks it from those that answer and may vote.
+    [[nodiscard]] std::optional<std::size_t> pick_arbiter(std::string_view resource,
+                                                          const std::vector<bool>& avoid) {
         std::optional<std::size_t> arbiter;
         std::uint64_t highest = 0;
         const TimePoint now = context_.now();
@@ -288,6 +289,7 @@ class Nodes final : private NodeOwner {
     void on_no_answer(std::size_t i, const RoundPtr& round, const Fault& fault) override {
         Ballot& ballot = round->ballots[i];
         ballot.latency = {};
+        ballot.cause = fault.cause;
         ballot.values.clear();
         record(i, round, fault.vote, fault.text);
     }

@@ -71,15 +71,7 @@ enum class Sent : std::uint8_t {
     down,        ///< not sent, and no connect is in progress: see fault()
 };
 
-/// What the user must fix if there is no connection.
-enum class Cause : std::uint8_t {
-    other,
-    tls,          ///< the TLS settings, or their absence
-    credentials,  ///< Options::credentials
-    seeds,        ///< the sentinels or cluster members that should name the master
-};
-
-/// Why there is no connection to a node, as a vote and as text.
+/// Why there is no connection to a node, as a vote, as text and as a cause.
 struct Fault {
     Vote vote = Vote::unreachable;
     std::string_view text;
@@ -87,9 +79,10 @@ struct Fault {
 };
 
 /// A replica has no vote.
-inline constexpr Fault not_a_master{Vote::refused, "it is a replica, not a master"};
+inline constexpr Fault not_a_master{Vote::refused, "it is a replica, not a master", Cause::replica};
 /// Neither has a sentinel.
-inline constexpr Fault a_sentinel{Vote::refused, "it is a sentinel: use redis+sentinel://HOST:PORT/NAME"};
+inline constexpr Fault a_sentinel{Vote::refused, "it is a sentinel: use redis+sentinel://HOST:PORT/NAME",
+                                  Cause::sentinel};
 /// These join a master's address and the seed that named it, after a reason.
 inline constexpr std::string_view named_by_sentinel = ", the master according to sentinel ";
 inline constexpr std::string_view named_by_seed = ", the master according to seed ";
@@ -102,9 +95,10 @@ inline constexpr std::string_view seed_host = ", by the host of the seed";
 }  // namespace address_origin
 /// Follows the error of a seed that does not know CLUSTER NODES.
 inline constexpr std::string_view no_cluster = " (it shows no cluster: use redis:// or rediss://)";
-/// Another server has taken the master's address (R58).
-inline constexpr Fault a_stranger{Vote::refused, "another server answers at the master's address"};
-inline constexpr std::string_view backlog_full = "it has too many unanswered requests";
+inline constexpr Fault a_stranger{Vote::refused, "another server answers at the master's address",
+                                  Cause::stranger};
+inline constexpr Fault backlog_full{Vote::timeout, "it has too many unanswered requests",
+                                    Cause::backlog_full};
 /// These start the reason if a node runs no scripts. The node's own error follows.
 inline constexpr std::string_view no_release = "it cannot run the script that releases locks: ";
 inline constexpr std::string_view no_scripts = "it runs no scripts: ";

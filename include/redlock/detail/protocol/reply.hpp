@@ -60,6 +60,28 @@ struct Reply {
 /// Every ballot has these, and few have more than three.
 using Numbers = SmallVector<std::int64_t, 3>;
 
+/// Why a node has not answered. Decisions read this, and people read the text that goes with it.
+enum class Cause : std::uint8_t {
+    other,
+    tls,             ///< the TLS settings, or their absence
+    tls_name,        ///< the certificate is for another name
+    credentials,     ///< Options::credentials
+    seeds,           ///< the sentinels or cluster members that should name the master
+    unknown_master,  ///< a sentinel knows no master of that name
+    no_route,
+    no_descriptors,
+    replica,
+    sentinel,
+    stranger,  ///< another server has taken the master's address (R58)
+    same_server,
+    no_scripts,
+    backlog_full,
+};
+
+[[nodiscard]] constexpr bool is_tls(Cause cause) noexcept {
+    return cause == Cause::tls || cause == Cause::tls_name;
+}
+
 /// What one node said in one round.
 struct Ballot {
     Vote vote = Vote::pending;
@@ -79,6 +101,7 @@ struct Ballot {
     Numbers values{};
 
     // The node fills in the rest.
+    Cause cause = Cause::other;
     bool knows_script = true;  ///< false once the script's text had to be sent
     bool was_cut = false;      ///< a connection has ended with the request in flight, so it may have run (R9)
     std::uint64_t server = 0;  ///< the server that was asked, see server_of(); 0 if none or unknown

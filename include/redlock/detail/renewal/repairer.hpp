@@ -91,6 +91,7 @@ class Repairer {
         REDLOCK_ASSERT(scheduler_.is_driver());
         if (lease->grant->repair.is_running) return;
         try {
+            reconnect(*lease);
             if (count_nodes([&](std::size_t i) { return is_lacking(*lease, i); }) != 0)
                 return scheduler_.start_chore(repair(lease));
         } catch (const std::bad_alloc&) {  // end() asks for another try
@@ -157,6 +158,7 @@ class Repairer {
         }
         if (!lease->may_put_back(scheduler_.now())) co_return Obstacles{};
         const auto round = rounds_.put_back(*lease);
+        reconnect(*lease);
         for (std::size_t i = 0; i < scheduler_.size(); ++i) {
             if (!is_lacking(*lease, i)) round->skip(i);
         }
@@ -207,16 +209,28 @@ class Repairer {
         return has_keys(lease, i) && (drawn == 0 || drawn <= lease.ceiling_range().first);
     }
 
+    [[nodiscard]] bool misses_keys(const Lease& lease, std::size_t i) const {
+        return !is_whole(lease, i) && !lease.grant->presence.is_awaited(i);
+    }
+
+    /// Starts to connect to the nodes that miss the keys. Call it before is_lacking().
+    void reconnect(const Lease& lease) {
+        const std::chrono::milliseconds interval = scheduler_.options().watch_interval;
+        for (std::size_t i = 0; i < scheduler_.size(); ++i) {
+            if (scheduler_.nodes()[i].is_up || !misses_keys(lease, i)) continue;
+            // The watch limits the reconnect delay likewise, but it begins only an interval after the grant.
+            if (lease.renewal && interval.count() > 0)
+                scheduler_.transport().shorten_backoff(i, interval / 2);
+            scheduler_.nodes()[i].ensure_connected();
+        }
+    }
+
     /// Returns true if the node is to get a put-back. One that is down or hung gets nothing. But a new lease
     /// gives a connect its chance, because its own acquire may have ended the last connection.
     [[nodiscard]] bool is_lacking(const Lease& lease, std::size_t i) const {
-        if (is_whole(lease, i) || lease.grant->presence.is_awaited(i)) return false;
-        auto& node = scheduler_.nodes()[i];
-        // The watch limits the reconnect delay likewise, but it begins only an interval after the grant.
-        if (const auto interval = scheduler_.options().watch_interval;
-            !node.is_up && lease.renewal && interval.count() > 0)
-            scheduler_.transport().shorten_backoff(i, interval / 2);
-        const bool is_connecting = !node.is_up && node.ensure_connected() == Sent::connecting;
+        if (!misses_keys(lease, i)) return false;
+        const Node& node = scheduler_.nodes()[i];
+        const bool is_connecting = !node.is_up && node.connect_state == Sent::connecting;
         const TimePoint now = scheduler_.now();
         if (!is_connecting || lease.grant->last_extension) return !node.was_hung_at(now);
         REDLOCK_MARK("new_lease_awaits_reconnect", node.was_hung_at(now) && node.unsent.empty());

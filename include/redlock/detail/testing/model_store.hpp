@@ -53,7 +53,6 @@ class ModelStore {
                 next_expiry_ms_ = std::min(next_expiry_ms_, entry.expires_ms);
                 ++at;
             } else {
-                if (is_counter(entry)) has_forgotten_counter_ = true;
                 at = entries_.erase(at);
             }
         }
@@ -71,7 +70,6 @@ class ModelStore {
     [[nodiscard]] std::int64_t now_us() const noexcept { return now_us_; }
     [[nodiscard]] std::int64_t now_ms() const noexcept { return now_us_ / 1000; }
     [[nodiscard]] const Entries& entries() const noexcept { return entries_; }
-    [[nodiscard]] bool has_forgotten_counter() const noexcept { return has_forgotten_counter_; }
     [[nodiscard]] static bool is_counter(const Entry& entry) noexcept { return entry.key.ends_with("fence"); }
     [[nodiscard]] static bool is_queue(const Entry& entry) noexcept { return !entry.members.empty(); }
     [[nodiscard]] static bool is_string(const Entry& entry) noexcept {
@@ -288,14 +286,10 @@ class ModelStore {
         journal_.push_back(entries_);
     }
 
-    void forget_all() {
-        note_counters_gone();
-        entries_.clear();
-    }
+    void forget_all() { entries_.clear(); }
 
     void undo_last_writes(std::size_t count) {
         if (journal_.empty()) return;
-        note_counters_gone();
         count = std::min(count, journal_.size());
         entries_ = journal_[journal_.size() - count];
         journal_.clear();
@@ -308,12 +302,6 @@ class ModelStore {
         return entries_.emplace(key, Entry{std::string{key}}).first->second;
     }
 
-    void note_counters_gone() {
-        for (const auto& [key, entry] : entries_) {
-            if (is_counter(entry)) has_forgotten_counter_ = true;
-        }
-    }
-
     Entries entries_;
     std::vector<Entries> journal_;
     std::int64_t now_us_ = 0;
@@ -321,7 +309,6 @@ class ModelStore {
     std::string write_refusal_;
     bool expires_early_ = false;
     bool keeps_journal_ = false;
-    bool has_forgotten_counter_ = false;
 };
 
 }}}  // namespace redlock::detail

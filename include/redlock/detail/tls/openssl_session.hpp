@@ -88,6 +88,10 @@ class OpensslSession final : public TlsSession {
 
     [[nodiscard]] State state() const noexcept override { return state_; }
     [[nodiscard]] const std::string& error() const noexcept override { return error_; }
+    [[nodiscard]] bool is_for_other_name() const noexcept override {
+        const long result = state() == State::failed && ssl_ ? SSL_get_verify_result(ssl_.get()) : X509_V_OK;
+        return result == X509_V_ERR_HOSTNAME_MISMATCH || result == X509_V_ERR_IP_ADDRESS_MISMATCH;
+    }
     /// Returns true if the handshake resumed an earlier session.
     [[nodiscard]] bool is_resumed() const noexcept { return SSL_session_reused(ssl_.get()) == 1; }
 

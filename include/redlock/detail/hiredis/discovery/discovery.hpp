@@ -240,10 +240,10 @@ class Discovery {
 
     void on_timeout() {
         const auto share = std::chrono::duration_cast<std::chrono::milliseconds>(share_until_ - share_began_);
-        const bool is_tls = state_ == State::asking && stream()->is_in_handshake();
-        const std::string text =
-            is_tls ? no_handshake_within(share) : joined({"no answer within ", share.count(), " ms"});
-        const Fault fault{Vote::timeout, text, is_tls ? Cause::tls : Cause::other};
+        const bool is_in_handshake = state_ == State::asking && stream()->is_in_handshake();
+        const std::string text = is_in_handshake ? no_handshake_within(share)
+                                                 : joined({"no answer within ", share.count(), " ms"});
+        const Fault fault{Vote::timeout, text, is_in_handshake ? Cause::tls : Cause::other};
         const bool may_be_far = state_ == State::asking && !is_reused_ && current().addresses.left() == 0;
         if (!may_be_far) return leave_address(fault);
         note(fault);
@@ -357,7 +357,7 @@ class Discovery {
                 continue;
             }
             const Outcome outcome = question_.take(*reply);
-            if (outcome == Outcome::failed) return leave_address({Vote::refused, question_.text()}), false;
+            if (outcome == Outcome::failed) return leave_address(question_.fault()), false;
             if (outcome == Outcome::answered) return on_answer(), false;
         }
     }
@@ -393,9 +393,9 @@ class Discovery {
     [[gnu::noinline]] void add_fault(std::string_view seed, const Fault& fault) {
         const bool is_first = fault_.text.empty();
         fault_.text += joined({is_first ? "" : "; ", seed, ": ", fault.text});
-        are_unknown_ = (is_first || are_unknown_) && fault.text == SeedQuestion::unknown;
+        are_unknown_ = (is_first || are_unknown_) && fault.cause == Cause::unknown_master;
         if (fault_.vote != Vote::refused && fault.vote != Vote::unreachable) fault_.vote = fault.vote;
-        if (fault.cause == Cause::tls) fault_.cause = Cause::tls;
+        if (is_tls(fault.cause)) fault_.cause = Cause::tls;
     }
 
     void leave() {

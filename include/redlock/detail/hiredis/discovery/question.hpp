@@ -98,17 +98,15 @@ class SeedQuestion {
         return std::exchange(is_endpoint_refused_, false);
     }
     [[nodiscard]] const Master& master() const noexcept { return master_; }
-    [[nodiscard]] const std::string& text() const noexcept { return text_; }
+    [[nodiscard]] Fault fault() const noexcept { return fault_.view(); }
     /// Returns true if a member of the cluster has refused the node's login since the last call.
     [[nodiscard]] bool take_is_login_refused() noexcept { return std::exchange(is_login_refused_, false); }
-
-    static constexpr std::string_view unknown = "it knows no master of that name";
 
    private:
     static constexpr std::string_view no_address = "it sent a reply that is not an address";
 
-    [[nodiscard]] Outcome fail(std::string_view text) {
-        text_ = text.empty() ? empty_error : text;
+    [[nodiscard]] Outcome fail(std::string_view text, Cause cause = Cause::other) {
+        fault_.set({Vote::refused, text.empty() ? empty_error : text, cause});
         return Outcome::failed;
     }
     /// An error may echo our arguments (R31).
@@ -158,7 +156,8 @@ class SeedQuestion {
 
     [[nodiscard]] Outcome take_address(const redisReply& reply) {
         if (reply.type == REDIS_REPLY_ERROR) return fail_with(reply);
-        if (reply.type == REDIS_REPLY_NIL) return fail(unknown);
+        if (reply.type == REDIS_REPLY_NIL)
+            return fail("it knows no master of that name", Cause::unknown_master);
         const bool is_read =
             reply.type == REDIS_REPLY_ARRAY && reply.elements == 2 &&
             !hiredis::text_of(*reply.element[0]).empty() &&
@@ -203,7 +202,7 @@ class SeedQuestion {
     bool has_master_ = false;  ///< the first reply has named one
     Master master_;
     MemberAddresses addresses_;
-    std::string text_;
+    StoredFault fault_;
 };
 
 }}}  // namespace redlock::detail
