@@ -35,17 +35,17 @@ struct CycleBytes {
 
     static CycleBytes of(const std::string& resource, Mode mode) {
         using namespace std::chrono_literals;
-        detail::Claim claim{{resource}, {}, "redlock-queue"};
+        detail::LockSpec spec{{resource}, {}, "redlock-queue"};
         std::vector<std::int64_t> proposals;
         if (mode == Mode::fenced) {
             const auto now = std::chrono::system_clock::now().time_since_epoch();
-            claim.fence_suffix = "redlock-fence";
+            spec.fence_suffix = "redlock-fence";
             proposals.push_back(std::chrono::duration_cast<std::chrono::microseconds>(now).count());
         }
         const auto token = Token::parse("0123456789abcdef0123456789abcdef01234567");
         // The request asks for no new number, so the same bytes act like a fresh clock proposal every time.
-        return {std::string{detail::acquire_command(claim, token, 10s, {24h, proposals, 0}).bytes()},
-                std::string{detail::release_command(claim, token).bytes()}};
+        return {std::string{detail::acquire_command(spec, token, 10s, {24h, proposals, 0}).bytes()},
+                std::string{detail::release_command(spec, token).bytes()}};
     }
 };
 

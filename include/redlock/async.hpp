@@ -10,7 +10,7 @@
 #include <type_traits>
 #include <utility>
 
-#include "redlock/detail/api/door.hpp"
+#include "redlock/detail/api/client_interface.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/client/async_call.hpp"
 #include "redlock/fwd.hpp"
@@ -35,7 +35,7 @@ template <class T>
 [[nodiscard]] T take_from(CallFor<T>& call) {
     if constexpr (holds_lock<T>) {
         using Lock = std::remove_reference_t<decltype(*std::declval<T>())>;
-        return lock_of<Lock>(std::static_pointer_cast<Door>(call.door()), call.take());
+        return lock_of<Lock>(std::static_pointer_cast<ClientInterface>(call.client()), call.take());
     } else {
         return call.take();
     }

@@ -63,7 +63,7 @@ using SharedMutex = BasicSharedMutex<hiredis::Transport, LeaseClock>;
 using Lock = BasicLock<hiredis::Transport, LeaseClock>;
 
 namespace detail {
-class Door;
+class ClientInterface;
 class Lease;
 }  // namespace detail
 

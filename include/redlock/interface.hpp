@@ -34,13 +34,13 @@ namespace detail {
 template <class Transport, class Clock>
 [[nodiscard]] bool is_driven_by(const BasicLock<Transport, Clock>& lock,
                                 const BasicRedlock<Transport, Clock>& locks) noexcept {
-    return !lock.door_ || lock.door_ == locks.door_;
+    return !lock.client_ || lock.client_ == locks.client_;
 }
 
 /// Used by <redlock/will.hpp>.
 template <class Transport, class Clock>
-[[nodiscard]] std::shared_ptr<Door> door_of(const BasicRedlock<Transport, Clock>& locks) noexcept {
-    return locks.door_;
+[[nodiscard]] std::shared_ptr<ClientInterface> door_of(const BasicRedlock<Transport, Clock>& locks) noexcept {
+    return locks.client_;
 }
 }  // namespace detail
 
@@ -244,9 +244,10 @@ class BasicRedlock {
     friend class BasicMutex<Transport, Clock>;
     friend class Shards;
     friend bool detail::is_driven_by<Transport, Clock>(const lock_type&, const BasicRedlock&) noexcept;
-    friend std::shared_ptr<detail::Door> detail::door_of<Transport, Clock>(const BasicRedlock&) noexcept;
+    friend std::shared_ptr<detail::ClientInterface> detail::door_of<Transport, Clock>(
+        const BasicRedlock&) noexcept;
 
-    std::shared_ptr<detail::Door> door_;
+    std::shared_ptr<detail::ClientInterface> client_;
 };
 
 /// Deduces the type from a custom transport.

@@ -68,7 +68,7 @@ class BasicLock {
 
     /// Creates a Lock that owns nothing. The two-argument constructor is internal.
     BasicLock() noexcept;
-    BasicLock(std::shared_ptr<detail::Door> door, detail::Ref<detail::Lease> lease) noexcept;
+    BasicLock(std::shared_ptr<detail::ClientInterface> client, detail::Ref<detail::Lease> lease) noexcept;
     BasicLock(BasicLock&&) noexcept;
     BasicLock& operator=(BasicLock&& other) noexcept;
     BasicLock(const BasicLock&) = delete;
@@ -214,7 +214,7 @@ class BasicLock {
 
     [[nodiscard]] std::stop_token before_limit(std::chrono::milliseconds margin) const;
 
-    std::shared_ptr<detail::Door> door_;
+    std::shared_ptr<detail::ClientInterface> client_;
     detail::Ref<detail::Lease> lease_;
 };
 

@@ -48,5 +48,5 @@
 
 #ifndef REDLOCK_COMPILED
 #include "redlock/detail/api/binding.hpp"
-#include "redlock/detail/api/client_door.hpp"
+#include "redlock/detail/api/client_impl.hpp"
 #endif

@@ -17,7 +17,7 @@
 
 // With REDLOCK_COMPILED, headers do not include their definitions. custom.hpp includes the templates.
 #include "redlock/detail/api/check.hpp"
-#include "redlock/detail/api/client_door.hpp"
+#include "redlock/detail/api/client_impl.hpp"
 #include "redlock/detail/api/endpoint.hpp"
 #include "redlock/detail/api/handoff.hpp"
 #include "redlock/detail/api/observer.hpp"
@@ -29,8 +29,9 @@
 
 namespace redlock { inline namespace v0_6 {
 
-template detail::Door::Owner detail::open_door<>(std::unique_ptr<TransportBase>,
-                                                 std::unique_ptr<const ClockBase>, const Options&);
+template detail::ClientInterface::Owner detail::make_client<>(std::unique_ptr<TransportBase>,
+                                                              std::unique_ptr<const ClockBase>,
+                                                              const Options&);
 template Task<CheckReport> detail::survey_nodes<>(Scheduler&, Token, std::string);
 
 // The tests and the simulators use these without a Redlock.

@@ -21,7 +21,7 @@
 #include "redlock/clock.hpp"
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/format.hpp"
-#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/detail/testing/socket_folder.hpp"
 #include "redlock/detail/testing/socket_server.hpp"
 #include "redlock/redlock.hpp"

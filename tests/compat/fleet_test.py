@@ -166,7 +166,7 @@ class FleetCase(unittest.TestCase):
         wait_until(lambda: ask(holder, "inspect") == "held" and query(last, "EXISTS", NAME) == ":1")
         text = query(first, "GET", COUNTER)
         self.assertRegex(text, "^0[1-9]")
-        query(last, "SET", COUNTER, text)  # the put-back's plain number could hide that a client misreads the others
+        query(last, "SET", COUNTER, text)  # the restore's plain number could hide that a client misreads the others
         return int(text)
 
     def fenced(self, client, command, token):

@@ -16,8 +16,8 @@
 
 #include "fuzz/fuzz.hpp"
 #include "fuzz/memory_in_use.hpp"
-#include "redlock/detail/hiredis/transport.hpp"
 #include "redlock/detail/protocol/reply.hpp"
+#include "redlock/detail/transport/transport.hpp"
 #include "support/posix.hpp"
 #include "support/socket.hpp"
 

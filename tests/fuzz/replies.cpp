@@ -12,10 +12,10 @@
 
 #include "fuzz/fuzz.hpp"
 #include "fuzz/memory_in_use.hpp"
-#include "redlock/detail/hiredis/refusals.hpp"
-#include "redlock/detail/hiredis/wire.hpp"
 #include "redlock/detail/protocol/command.hpp"
 #include "redlock/detail/protocol/reply.hpp"
+#include "redlock/detail/transport/refusals.hpp"
+#include "redlock/detail/transport/wire.hpp"
 
 namespace redlock::test {
 namespace {
@@ -32,20 +32,20 @@ const std::vector<Command>& commands() {
         using namespace redlock::detail;
         const Token token = Token::parse(token_text);
         const std::string name{resource};
-        const Claim plain{{name}, {}, {}};
-        const Claim claim{{name, "second"}, "f", "q"};
+        const LockSpec plain{{name}, {}, {}};
+        const LockSpec spec{{name, "second"}, "f", "q"};
         const std::vector<std::int64_t> fences{1'750'000'000'000'001, 1'750'000'000'000'002};
         return std::vector<Command>{acquire_command(plain, token, 10s),
-                                    acquire_command(claim, token, 10s, {24h, fences}),
-                                    adopt_command(claim, token, 24h, fences),
-                                    commit_command(claim, token, 24h, fences),
-                                    hold_command(Kind::extend, claim, token, 10s, 24h, fences),
-                                    hold_command(Kind::put_back, claim, token, 10s, 24h, fences),
-                                    release_command(claim, token),
+                                    acquire_command(spec, token, 10s, {24h, fences}),
+                                    adopt_command(spec, token, 24h, fences),
+                                    commit_command(spec, token, 24h, fences),
+                                    hold_command(Kind::extend, spec, token, 10s, 24h, fences),
+                                    hold_command(Kind::restore, spec, token, 10s, 24h, fences),
+                                    release_command(spec, token),
                                     will_command({{name}, "f", "q"}, token, fences[0]),
-                                    peek_command(claim),
-                                    enlist_command(claim, "waiter", 1'750'000'000'000'000, 10s),
-                                    delist_command(claim, "waiter"),
+                                    peek_command(spec),
+                                    enlist_command(spec, "waiter", 1'750'000'000'000'000, 10s),
+                                    delist_command(spec, "waiter"),
                                     load_command(release_script)};
     }();
     return all;

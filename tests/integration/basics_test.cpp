@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Acquire, contention, expiry, extend and release on real servers, for several numbers of nodes.
 #include "integration/fixture.hpp"
-#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 
 namespace redlock::test {
 namespace {

@@ -38,7 +38,7 @@ TEST(ConnectionBackoff, R22_an_answered_request_resets_the_backoff_only_for_its_
     ASSERT_TRUE(driven.poll_until([&] { return driven.downs.size() == 1; }));
     EXPECT_EQ(driven.connect(), Sent::connecting)
         << "the last connection answered a request, so there is no backoff";
-    EXPECT_TRUE(driven.transport().is_promising(0));
+    EXPECT_TRUE(driven.transport().may_connect_soon(0));
     ASSERT_TRUE(driven.poll_until([&] { return driven.ups.size() == 2; }));
     node.close_connections();
     ASSERT_TRUE(driven.poll_until([&] { return driven.downs.size() == 2; }));
@@ -90,21 +90,21 @@ TEST(ConnectionBackoff, R22_a_working_connection_that_is_closed_while_idle_is_re
     ASSERT_TRUE(eventually(patience, [&] { return driven.connect() != Sent::accepted; }))
         << "the close must be noticed without poll()";
     EXPECT_EQ(driven.connect(), Sent::connecting);
-    EXPECT_TRUE(driven.transport().is_promising(0));
+    EXPECT_TRUE(driven.transport().may_connect_soon(0));
 }
 
 TEST(ConnectionBackoff, R22_a_connect_is_promising_again_after_the_reconnect_delay) {
     const FakeNode node = hanging_up();
     DrivenTransport driven{{node.uri()}, tries_often()};
-    EXPECT_FALSE(driven.transport().is_promising(0)) << "no connect is in progress";
+    EXPECT_FALSE(driven.transport().may_connect_soon(0)) << "no connect is in progress";
     ASSERT_EQ(driven.connect(), Sent::connecting);
-    EXPECT_TRUE(driven.transport().is_promising(0)) << "the first connect must be promising";
+    EXPECT_TRUE(driven.transport().may_connect_soon(0)) << "the first connect must be promising";
     ASSERT_TRUE(driven.poll_until([&] { return driven.ups.size() == 1; }));
-    EXPECT_FALSE(driven.transport().is_promising(0)) << "the connection is already up";
+    EXPECT_FALSE(driven.transport().may_connect_soon(0)) << "the connection is already up";
     ASSERT_EQ(driven.send({"SET", "name", "token"}), Sent::accepted);
     ASSERT_TRUE(driven.poll_until([&] { return driven.downs.size() == 1; }));
     ASSERT_TRUE(eventually(patience, [&] { return driven.connect() == Sent::connecting; }));
-    EXPECT_TRUE(driven.transport().is_promising(0)) << "the node may have recovered since";
+    EXPECT_TRUE(driven.transport().may_connect_soon(0)) << "the node may have recovered since";
 }
 
 TEST(ConnectionBackoff, R22_a_timeout_counts_for_as_long_as_it_took) {
@@ -121,7 +121,7 @@ TEST(ConnectionBackoff, R22_a_connect_right_after_a_timeout_is_not_promising) {
     ASSERT_EQ(driven.connect(), Sent::connecting);
     ASSERT_TRUE(driven.poll_until([&] { return driven.downs.size() == 1; }));
     ASSERT_TRUE(eventually(patience, [&] { return driven.connect() == Sent::connecting; }));
-    EXPECT_FALSE(driven.transport().is_promising(0));
+    EXPECT_FALSE(driven.transport().may_connect_soon(0));
 }
 
 TEST(ConnectionBackoff, R22_a_subscription_that_is_closed_right_away_is_retried_less_and_less_often) {

@@ -3,8 +3,8 @@
 #include <atomic>
 
 #include "integration/connection_parts.hpp"
-#include "redlock/detail/hiredis/login.hpp"
-#include "redlock/detail/hiredis/wire.hpp"
+#include "redlock/detail/transport/login.hpp"
+#include "redlock/detail/transport/wire.hpp"
 
 namespace redlock::test {
 namespace {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Tests the buffer of bytes that wait to be written to a socket.
-#include "redlock/detail/hiredis/wire.hpp"
+#include "redlock/detail/transport/wire.hpp"
 
 #include <gtest/gtest.h>
 

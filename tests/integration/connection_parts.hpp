@@ -11,8 +11,8 @@
 #include <string_view>
 #include <vector>
 
-#include "redlock/detail/hiredis/transport.hpp"
 #include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/transport/transport.hpp"
 #include "support/eventually.hpp"
 #include "support/fake_node.hpp"
 

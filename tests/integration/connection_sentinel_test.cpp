@@ -208,7 +208,7 @@ TEST(Sentinel, R25_after_idle_time_nothing_is_sent_to_a_master_that_is_not_confi
     ASSERT_TRUE(eventually(patience, [&] { return node.driven.connect() != Sent::accepted; }))
         << "a confirmation must expire within two seconds";
     const std::size_t before = node.first.count("SET");
-    EXPECT_TRUE(node.driven.transport().is_promising(0)) << "a round should wait for the confirmation";
+    EXPECT_TRUE(node.driven.transport().may_connect_soon(0)) << "a round should wait for the confirmation";
     EXPECT_TRUE(node.comes_up_at_second());
     EXPECT_TRUE(node.driven.downs.empty())
         << "the switch of master must not be reported as the node going down";

@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "redlock/custom.hpp"
-#include "redlock/detail/hiredis/transport.hpp"
 #include "redlock/detail/protocol/every_script.hpp"
+#include "redlock/detail/transport/transport.hpp"
 
 namespace redlock::test {
 

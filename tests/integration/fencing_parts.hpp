@@ -14,7 +14,7 @@
 #include <string_view>
 #include <vector>
 
-#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/redlock.hpp"
 #include "support/cluster.hpp"
 

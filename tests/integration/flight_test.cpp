@@ -9,9 +9,9 @@
 
 #include "integration/fixture.hpp"
 #include "redlock/detail/engine/engine.hpp"
-#include "redlock/detail/hiredis/transport.hpp"
 #include "redlock/detail/lock/algorithm.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
+#include "redlock/detail/transport/transport.hpp"
 
 namespace redlock::test {
 namespace {
@@ -71,10 +71,10 @@ class Flight : public testing::Test {
         core::AttemptTiming timing{engine.now() + 60s, engine.now()};
         const auto before = heap_in_use();
         for (std::size_t i = 0; i < count; ++i) {
-            auto claim = core::make_ref<core::Claim>();
-            claim->resources.push_back("flight/" + std::to_string(i));
-            claim->fence_suffix = "redlock-fence";
-            flock.add(algorithm.acquire(std::move(claim), {60s}, timing, nullptr));
+            auto spec = core::make_ref<core::LockSpec>();
+            spec->resources.push_back("flight/" + std::to_string(i));
+            spec->fence_suffix = "redlock-fence";
+            flock.add(algorithm.acquire(std::move(spec), {60s}, timing, nullptr));
         }
         auto results = flock.run([&] {
             const auto now = heap_in_use();
@@ -145,11 +145,10 @@ TEST_F(Flight, rounds_that_a_hung_node_has_not_answered_do_not_delay_others) {
 
 // An attempt, and then what a waiter does after a split vote: it chooses the arbiter, and connects.
 Task<Result<LeasePtr>> attempt_and_look(Engine& engine, Algorithm& algorithm,
-                                        core::Ref<const core::Claim> claim) {
+                                        core::Ref<const core::LockSpec> spec) {
     core::AttemptTiming timing{engine.now() + 60s, engine.now()};
-    auto result = co_await algorithm.acquire(claim, {60s}, timing, nullptr);
-    static_cast<void>(
-        engine.nodes().pick_arbiter(claim->resources.front(), std::vector<bool>(engine.size())));
+    auto result = co_await algorithm.acquire(spec, {60s}, timing, nullptr);
+    static_cast<void>(engine.nodes().pick_arbiter(spec->resources.front(), std::vector<bool>(engine.size())));
     co_return result;
 }
 
@@ -161,9 +160,9 @@ TEST_F(Flight, a_listener_may_reconnect_from_its_node_down_callback) {
     for (std::size_t i = 0; i < 3; ++i) cluster[i].pause();
     Flock<Result<LeasePtr>> flock{engine};
     for (std::size_t i = 0; i < many; ++i) {
-        auto claim = core::make_ref<core::Claim>();
-        claim->resources.push_back("flight/" + std::to_string(i));
-        flock.add(attempt_and_look(engine, algorithm, std::move(claim)));
+        auto spec = core::make_ref<core::LockSpec>();
+        spec->resources.push_back("flight/" + std::to_string(i));
+        flock.add(attempt_and_look(engine, algorithm, std::move(spec)));
     }
     const auto results = flock.run([&] {
         for (std::size_t i = 0; i < 3; ++i) cluster[i].kill();

@@ -107,7 +107,7 @@ TEST(ForeignKeys, R30_a_waiter_does_not_join_a_foreign_queue_key) {
 
 TEST(ForeignKeys, R30_one_foreign_queue_key_keeps_a_waiter_out_of_the_queues_of_all_its_resources) {
     RedisServer node;
-    const core::Claim claim{{"a", "b"}, {}, "redlock-queue"};
+    const core::LockSpec spec{{"a", "b"}, {}, "redlock-queue"};
     put(node, queue_key("b"), foreign_queues().front());
     for (const char* key : {"a", "b"}) node.query({"SET", key, "theirs"});
     const auto run = [&](const core::Command& command) {
@@ -118,12 +118,12 @@ TEST(ForeignKeys, R30_one_foreign_queue_key_keeps_a_waiter_out_of_the_queues_of_
         if (command.kind() == core::Command::Kind::enlist) query.insert(query.end(), {"17", "60000"});
         return node.query(query);
     };
-    const auto enlisted = run(core::enlist_command(claim, member + "1", 17, 60s));
+    const auto enlisted = run(core::enlist_command(spec, member + "1", 17, 60s));
     ASSERT_TRUE(enlisted.is_error()) << enlisted;
     EXPECT_EQ(enlisted.text.find("FOREIGN the queue of resource 2"), 0U) << enlisted;
     EXPECT_EQ(node.query({"EXISTS", queue_key("a")}).number(), 0);
     node.query({"DEL", "a", "b"});
-    EXPECT_EQ(run(core::delist_command(claim, member + "1")).integer, 1);
+    EXPECT_EQ(run(core::delist_command(spec, member + "1")).integer, 1);
     EXPECT_EQ(node.query({"ZCARD", queue_key("b")}).number(), 3);
 }
 
@@ -216,11 +216,11 @@ TEST_F(ForeignCounter, R30_is_not_written_by_an_extension_or_an_adoption) {
     }
 }
 
-TEST_F(ForeignCounter, R30_is_not_written_by_a_commit_or_when_a_key_is_put_back) {
-    const core::Claim claim{{"name"}, "redlock-fence"};
+TEST_F(ForeignCounter, R30_is_not_written_by_a_commit_or_when_a_key_is_restored) {
+    const core::LockSpec spec{{"name"}, "redlock-fence"};
     for (const Foreign& foreign : foreign_counters()) {
         put_foreign(foreign);
-        for (const core::Script* script : {&core::commit_script, &core::put_back_script}) {
+        for (const core::Script* script : {&core::commit_script, &core::restore_script}) {
             const bool is_commit = script == &core::commit_script;
             node().query(is_commit ? Query{"SET", "name", "ours"} : Query{"DEL", "name"});
             Query query{"EVAL", std::string{text_of(*script)}, "2", "name", fence_key("name"), "ours"};

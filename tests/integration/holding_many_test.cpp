@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Tests what many locks of one process cost together: renewals (R48), put-backs (R12) and callbacks (R15).
+// Tests what many locks of one process cost together: renewals (R48), restores (R12) and callbacks (R15).
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -107,7 +107,7 @@ TEST(HoldingRenewal, R12_a_lock_that_a_quorum_has_lost_is_not_reacquired) {
     EXPECT_TRUE(eventually(patience, [&] { return nodes.cluster.keys_left().empty(); }));
 }
 
-TEST(HoldingRenewal, R12_nothing_is_put_back_over_another_holder) {
+TEST(HoldingRenewal, R12_nothing_is_restored_over_another_holder) {
     Nodes nodes{3};
     auto lock = nodes.hold_everywhere(renewing);
     nodes.cluster[0].query({"SET", "name", "of another", "PX", "60000"});

@@ -52,7 +52,7 @@ TEST(HoldingScripts, R23_a_slower_node_is_renewed_too) {
     const auto lock = nodes.locks->lock("name", renewing);
     ASSERT_TRUE(lock);
     ASSERT_TRUE(eventually(patience, [&] { return nodes.cluster.count_holding("name") == 5; }));
-    for (const std::size_t i : FarMinority::far) {  // a put-back would come only after the key has expired
+    for (const std::size_t i : FarMinority::far) {  // a restore would come only after the key has expired
         auto left = 0ms + renewed_ttl;
         EXPECT_TRUE(eventually(patience, [&] {
             const auto before = std::exchange(left, nodes.cluster[i].pttl("name").value_or(0ms));

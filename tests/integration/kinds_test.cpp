@@ -23,11 +23,11 @@ void limit_memory(RedisServer& node, const std::string& bytes) {
 }
 
 // Returns once the nodes have answered all earlier requests, and those that their answers caused.
-void await_put_backs(Redlock& locks) {
+void await_restores(Redlock& locks) {
     for (int i = 0; i < 2; ++i) static_cast<void>(locks.nodes());
 }
 
-TEST(FullNodes, serve_their_holders_but_refuse_new_locks_and_put_backs) {
+TEST(FullNodes, serve_their_holders_but_refuse_new_locks_and_restores) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
     auto all = hold_every_kind(locks);
@@ -39,7 +39,7 @@ TEST(FullNodes, serve_their_holders_but_refuse_new_locks_and_put_backs) {
     EXPECT_TRUE(extend_all(all, 1h));
     for (const HeldKind& held : all) EXPECT_GT(cluster[0].pttl(held.key), 30min) << held.key;
     EXPECT_TRUE(extend_all(all, 1min)) << "an extension that adds no time must work too";
-    await_put_backs(locks);
+    await_restores(locks);
     EXPECT_TRUE(come_to_be_on(2, cluster, all));
 
     std::vector<LockKind> newcomers = every_kind("new ");

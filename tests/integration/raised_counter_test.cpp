@@ -147,8 +147,8 @@ TEST_F(RaisedCounter, the_other_scripts_read_it_as_a_decimal_number) {
     EXPECT_EQ(get("x"), "ours");
     on_x(core::will_script, {"ours", "20"});
     EXPECT_EQ(get("x"), "");
-    EXPECT_EQ(on_x(core::put_back_script, {"ours", "600000", "600000", "19"}).elements.at(1).number(), 20);
-    EXPECT_EQ(on_x(core::put_back_script, {"ours", "600000", "600000", "20"}).number(), 1);
+    EXPECT_EQ(on_x(core::restore_script, {"ours", "600000", "600000", "19"}).elements.at(1).number(), 20);
+    EXPECT_EQ(on_x(core::restore_script, {"ours", "600000", "600000", "20"}).number(), 1);
     EXPECT_EQ(get("x:fence"), "20");
 
     reset("020");

@@ -6,7 +6,7 @@
 
 #include "integration/connection_parts.hpp"
 #include "integration/waiting_parts.hpp"
-#include "redlock/detail/hiredis/refusals.hpp"
+#include "redlock/detail/transport/refusals.hpp"
 
 namespace redlock::test {
 namespace {

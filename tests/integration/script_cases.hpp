@@ -31,8 +31,8 @@ class ScriptCases {
 
     core::Command acquire() {
         draw("nil", 1);
-        claim_.fence_suffix = "redlock-fence";
-        return core::acquire_command(claim_, token_, ttl_, {fence_ttl_, fences(), usually({1, 2, 1000})});
+        spec_.fence_suffix = "redlock-fence";
+        return core::acquire_command(spec_, token_, ttl_, {fence_ttl_, fences(), usually({1, 2, 1000})});
     }
     core::Command extend() {
         draw("ours", 0);
@@ -40,20 +40,20 @@ class ScriptCases {
     }
     core::Command release() {
         draw("ours", 0);
-        return core::release_command(claim_, token_);
+        return core::release_command(spec_, token_);
     }
     core::Command read() {
         draw_reader("nil", 1);
-        return core::read_command(claim_, token_.str(), usually({ttl_, 0ms}), {fence_ttl_, fences()}, 5);
+        return core::read_command(spec_, token_.str(), usually({ttl_, 0ms}), {fence_ttl_, fences()}, 5);
     }
     core::Command reader_extend() {
         draw_reader("redlock:readers 0 ours", 0);
-        return hold(core::reader_hold_command, usually({Kind::extend, Kind::put_back}));
+        return hold(core::reader_hold_command, usually({Kind::extend, Kind::restore}));
     }
     core::Command leave() {
         draw_reader("redlock:readers 0 ours", 0);
-        if (usually({false, true})) claim_.modes.clear();
-        return core::leave_command(claim_, token_, usually({0ms, ttl_}));
+        if (usually({false, true})) spec_.modes.clear();
+        return core::leave_command(spec_, token_, usually({0ms, ttl_}));
     }
 
     /// Returns a state for the last request: the type, the value and the ttl of each key.
@@ -95,11 +95,11 @@ class ScriptCases {
     void draw(std::string holder, std::int64_t step) {
         holder_ = std::move(holder);
         step_ = step;
-        claim_.resources = {"a"};
-        claim_.fence_suffix = usually({"redlock-fence", ""});
-        claim_.queue_suffix = usually({"redlock-queue", ""});
-        claim_.modes.clear();
-        if (usually({false, false, true})) claim_.resources.emplace_back("b");
+        spec_.resources = {"a"};
+        spec_.fence_suffix = usually({"redlock-fence", ""});
+        spec_.queue_suffix = usually({"redlock-queue", ""});
+        spec_.modes.clear();
+        if (usually({false, false, true})) spec_.resources.emplace_back("b");
         ttl_ = usually({10min, 1min, 100min});
         fence_ttl_ = usually({20min, 2min, 200min});
         const std::int64_t now = LeaseClock::wall_us();
@@ -109,20 +109,20 @@ class ScriptCases {
 
     void draw_reader(std::string holder, std::int64_t step) {
         draw(std::move(holder), step);
-        claim_.modes = claim_.resources.size() == 1 ? "1" : usually({"11", "10", "01"});
+        spec_.modes = spec_.resources.size() == 1 ? "1" : usually({"11", "10", "01"});
     }
 
-    [[nodiscard]] core::Numbers fences() const { return core::Numbers(claim_.counter_count(), number_); }
+    [[nodiscard]] core::Numbers fences() const { return core::Numbers(spec_.counter_count(), number_); }
 
     core::Command hold(decltype(core::hold_command)& build, Kind kind) {
         const bool exactly = usually({false, true});
-        const bool raises = claim_.is_fenced() && usually({false, true});
-        return build(kind, claim_, token_, ttl_, fence_ttl_, fences(), exactly, raises ? number_ + 1 : 0);
+        const bool raises = spec_.is_fenced() && usually({false, true});
+        return build(kind, spec_, token_, ttl_, fence_ttl_, fences(), exactly, raises ? number_ + 1 : 0);
     }
 
     std::mt19937 random_;
     Token token_ = Token::parse("ours");
-    core::Claim claim_;
+    core::LockSpec spec_;
     std::string holder_;
     std::chrono::milliseconds ttl_{0};
     std::chrono::milliseconds fence_ttl_{0};

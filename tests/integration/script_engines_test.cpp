@@ -73,8 +73,8 @@ TEST_F(RacedScripts, a_reader_that_loses_is_denied_and_leaves_nothing) {
     }
 }
 
-TEST_F(RacedScripts, a_put_back_takes_only_what_is_still_free) {
-    expect_denial(redlock::detail::put_back_script,
+TEST_F(RacedScripts, a_restore_takes_only_what_is_still_free) {
+    expect_denial(redlock::detail::restore_script,
                   {"4", "a", "b", "a#", "b#", "us", "60000", "60000", "5", "5"});
     EXPECT_EQ(server_.get("a"), "us");
     for (const char* modes : {"10", "01"}) {
@@ -151,13 +151,13 @@ TEST(ScriptEngines, R74_a_waiter_that_yields_declares_its_counters) {
     namespace library = redlock::detail;
     RedisServer server;
     const auto yields = [&](std::size_t permits, const std::vector<std::int64_t>& counters) {
-        library::Claim claim{{"a"}, counters.empty() ? "" : "redlock-fence", "redlock-queue"};
-        claim.permits = permits;
+        library::LockSpec spec{{"a"}, counters.empty() ? "" : "redlock-fence", "redlock-queue"};
+        spec.permits = permits;
         server.query({"FLUSHALL"});
         server.query({"SET", library::fence_key(permits == 0 ? "a" : library::permit_name("a", 0)), "7"});
         const auto build = permits == 0 ? library::enlist_command : library::permit_enlist_command;
         const std::string bytes =
-            build(claim, "us", 1, 60s, std::vector<library::Yielded>{{0, counters}}).with_script_text();
+            build(spec, "us", 1, 60s, std::vector<library::Yielded>{{0, counters}}).with_script_text();
         std::string_view stream = bytes;
         std::vector<std::string_view> views;
         EXPECT_TRUE(library::take_request(stream, views));

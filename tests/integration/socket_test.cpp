@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "redlock/detail/hiredis/operating_system.hpp"
+#include "redlock/detail/transport/operating_system.hpp"
 #include "redlock/redlock.hpp"
 #include "support/posix.hpp"
 #include "support/socket.hpp"

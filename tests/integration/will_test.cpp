@@ -251,7 +251,7 @@ const Story raises_in_vain{"raises_in_vain", [](Life& life) {
                                life.note(lock.token().str());
                                lock.extend(beyond_the_test).value();
                                life.note();
-                               locks.run({});  // the put-back finds the counter, and a raise follows
+                               locks.run({});  // the restore finds the counter, and a raise follows
                            }};
 
 // The raise never arrives, so the adopter draws a number below that of the raise.
@@ -271,7 +271,7 @@ TEST_F(Wills, R62_a_raise_that_no_quorum_has_confirmed_is_not_in_the_entry) {
     const std::uint64_t scripts = cluster_[2].command_stat("evalsha");
     proxy.resume(2);
     holder.go_on();
-    // It runs the extension, the put-back and the raise.
+    // It runs the extension, the restore and the raise.
     ASSERT_TRUE(eventually(patience, [&] { return cluster_[2].command_stat("evalsha") >= scripts + 3; }));
     holder.process.kill();
     const Lock adopted = locks_.adopt("name", token, beyond_the_test).value();

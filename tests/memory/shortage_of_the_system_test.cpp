@@ -18,7 +18,7 @@
 #include "integration/fixture.hpp"
 #include "memory/child.hpp"
 #include "memory/failing_system.hpp"
-#include "redlock/detail/hiredis/transport.hpp"
+#include "redlock/detail/transport/transport.hpp"
 #include "support/posix.hpp"
 
 namespace redlock::test {

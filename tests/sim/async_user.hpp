@@ -77,15 +77,15 @@ class AsyncUser final : private detail::CallHost {
     using Locking = Await<Result<LeasePtr>>;
     using Changing = Await<Result<void>>;
 
-    [[nodiscard]] Locking acquire(detail::Ref<const detail::Claim> claim, const LockOptions& how,
+    [[nodiscard]] Locking acquire(detail::Ref<const detail::LockSpec> spec, const LockOptions& how,
                                   std::optional<TimePoint> give_up_at) {
-        const auto task = [&](detail::Call* call) { return locker().join_or_acquire(claim, how, call); };
+        const auto task = [&](detail::Call* call) { return locker().join_or_acquire(spec, how, call); };
         return {*this, make<LeasePtr>(task, how), give_up_at};
     }
-    [[nodiscard]] Locking adopt(detail::Ref<const detail::Claim> claim, Token token, detail::Numbers fences,
+    [[nodiscard]] Locking adopt(detail::Ref<const detail::LockSpec> spec, Token token, detail::Numbers fences,
                                 const LockOptions& how, std::optional<TimePoint> give_up_at) {
         const auto task = [&](detail::Call* call) {
-            return locker().adopt(claim, token, fences, how.ttl, call);
+            return locker().adopt(spec, token, fences, how.ttl, call);
         };
         return {*this, make<LeasePtr>(task, how, /*is_adoption=*/true), give_up_at};
     }

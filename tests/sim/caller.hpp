@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "redlock/task.hpp"
-#include "sim/claims.hpp"
 #include "sim/grants.hpp"
+#include "sim/lock_specs.hpp"
 #include "sim/plan.hpp"
 
 namespace redlock::sim {
@@ -35,14 +35,14 @@ class Caller {
     Task<bool> make(const Plan::Call& call) {
         co_await sleep(call.at);
         if (client_.is_over_) co_return false;
-        const Claims::Ptr claim = client_.claims_.for_call(call);
+        const LockSpecs::Ptr spec = client_.specs_.for_call(call);
         const LockOptions how{.ttl = plan_.ttl, .wait = call.wait};
         Grants::Record& record = grants_.begin(call, now());
-        SimLeasePtr lease = co_await client_.acquire(claim, how, {});
+        SimLeasePtr lease = co_await client_.acquire(spec, how, {});
         record.ended = record.released = now();
         if (!lease) record.failure = client_.last_failure_;
         if (!lease) co_return false;
-        record.permit = lease->claim->permit;
+        record.permit = lease->spec->permit;
         co_await sleep(call.hold);
         record.released = now();
         if (!client_.is_over_) co_await client_.release(std::move(lease));

@@ -17,9 +17,9 @@
 
 #include "redlock/detail/client/locker.hpp"
 #include "sim/async_user.hpp"
-#include "sim/claims.hpp"
 #include "sim/handovers.hpp"
 #include "sim/history.hpp"
+#include "sim/lock_specs.hpp"
 #include "sim/relay.hpp"
 #include "sim/throttle.hpp"
 
@@ -117,7 +117,8 @@ class SimClient final {
             if (is_keeping_) static_cast<void>(locker_.renewer().run_due());
             engine_.take_turn();
             if (is_keeping_) renewer_due_ = locker_.renewer().run_due();
-            if (engine_.has_chores()) engine_.flush_inbox();  // the background thread would drive them now
+            if (engine_.has_background_tasks())
+                engine_.flush_inbox();  // the background thread would drive them now
         } while ((async_.run_due() || transport().take_wants_turn()) && ++turns < enough);
         if (turns == enough) history_.report(Property::running, "a driver keeps spinning and never waits");
         if (transport().is_stopped_in_flush()) pause(pause_mid_send_);
@@ -289,8 +290,8 @@ class SimClient final {
         constexpr std::uint32_t times = 5;
         std::vector<SimLeasePtr> held;
         for (std::uint32_t i = 0; i < times * plan_.options.backlog && !is_over_; ++i) {
-            auto claim = claims_.of(std::vector<std::string>(1, "of the hoard " + std::to_string(i)));
-            SimLeasePtr lease = co_await acquire(std::move(claim), {.ttl = Plan::hoard_ttl}, {});
+            auto spec = specs_.of(std::vector<std::string>(1, "of the hoard " + std::to_string(i)));
+            SimLeasePtr lease = co_await acquire(std::move(spec), {.ttl = Plan::hoard_ttl}, {});
             if (lease) held.push_back(std::move(lease));
         }
         const auto hold = random.spread(std::chrono::nanoseconds{10'000}, half(plan_.ttl));
@@ -305,7 +306,7 @@ class SimClient final {
         co_await engine_.connections_until(engine_.now() + Plan::warm_up_at, nullptr);
         co_await engine_.sleep_until(engine_.now() + (Plan::warm_up_at - network_.now()), nullptr);
         const LockOptions how{.ttl = plan_.ttl};
-        SimLeasePtr lease = co_await acquire(claims_.own(), how, {});
+        SimLeasePtr lease = co_await acquire(specs_.own(), how, {});
         if (lease && !is_over_) co_await release(std::move(lease));
         co_return true;
     }
@@ -315,14 +316,14 @@ class SimClient final {
         if (plan_.race_at->count() > 0) co_await engine_.connections_until(start, nullptr);
         co_await engine_.sleep_until(start, nullptr);
         const LockOptions how{.ttl = plan_.ttl};
-        kept_ = co_await acquire(claims_.for_race(), how, {});
+        kept_ = co_await acquire(specs_.for_race(), how, {});
         co_return true;
     }
 
     Task<bool> prove_progress(milliseconds bound) {
         Random random{plan_.seed, 300 + index_};
         const LockOptions how{.ttl = plan_.ttl, .wait = bound};
-        const SimLeasePtr lease = co_await acquire(claims_.draw(random), how, {});
+        const SimLeasePtr lease = co_await acquire(specs_.draw(random), how, {});
         if (!lease || is_over_) co_return false;
         has_progressed_ = true;
         co_return co_await release(lease);
@@ -334,8 +335,8 @@ class SimClient final {
         const LockOptions how{.ttl = plan_.ttl_max + 4 * plan_.options.node_timeout};
         unserved_by_ = 0;
         while (!is_over_ && unserved_by_ >= 0 && (engine_.now() - end).count() < 0) {
-            auto claim = claims_.of(std::vector<std::string>(1, name));
-            const SimLeasePtr lease = co_await acquire(std::move(claim), how, {});
+            auto spec = specs_.of(std::vector<std::string>(1, name));
+            const SimLeasePtr lease = co_await acquire(std::move(spec), how, {});
             co_await engine_.sleep_until(engine_.now() + plan_.options.node_timeout, nullptr);
             if (!lease || is_over_) continue;
             unserved_by_ = first_without(network_.nodes(), plan_.wiring, name, lease->grant->token.str());
@@ -351,7 +352,7 @@ class SimClient final {
                             const bool& is_over) {
         co_await engine_.sleep_until(engine_.now() + after, nullptr);
         while (!is_over_ && !is_over) {
-            const SimLeasePtr lease = co_await acquire(claims_.red_to_read(), to_keep(), {});
+            const SimLeasePtr lease = co_await acquire(specs_.red_to_read(), to_keep(), {});
             if (!lease || is_over_) co_return false;
             co_await engine_.sleep_until(engine_.now() + hold, nullptr);
             if (!is_over_) co_await release(lease);
@@ -362,7 +363,7 @@ class SimClient final {
     Task<bool> write_once(milliseconds after, milliseconds bound, bool& is_over) {
         co_await engine_.sleep_until(engine_.now() + after, nullptr);
         const LockOptions how{.ttl = to_keep().ttl, .wait = bound};
-        const SimLeasePtr lease = co_await acquire(claims_.red(), how, {});
+        const SimLeasePtr lease = co_await acquire(specs_.red(), how, {});
         if (is_over_) co_return false;
         is_over = true;
         if (lease) co_return co_await release(lease);
@@ -377,12 +378,12 @@ class SimClient final {
     }
 
     Task<bool> hold() {
-        kept_ = co_await acquire(claims_.red(), to_keep(), {});
+        kept_ = co_await acquire(specs_.red(), to_keep(), {});
         co_return true;
     }
 
     Task<bool> wait_for_turn(Relay& relay) {
-        const SimLeasePtr lease = co_await acquire(claims_.red(), to_keep(), {});
+        const SimLeasePtr lease = co_await acquire(specs_.red(), to_keep(), {});
         if (!lease || is_over_) co_return false;
         relay.take(index_);
         co_return co_await pass_on(lease, relay);
@@ -404,9 +405,9 @@ class SimClient final {
                 engine_.now() +
                 (is_patient ? longest : random.spread(std::chrono::nanoseconds{1000}, longest));
         }
-        const Claims::Ptr claim = claims_.draw(random);
-        claim->at_least = how.at_least;
-        const SimLeasePtr lease = co_await acquire(claim, how, endings);
+        const LockSpecs::Ptr spec = specs_.draw(random);
+        spec->at_least = how.at_least;
+        const SimLeasePtr lease = co_await acquire(spec, how, endings);
         if (!lease || is_over_) co_return false;
         co_return co_await hold_on(lease, how, random);
     }
@@ -455,7 +456,7 @@ class SimClient final {
         co_return true;
     }
 
-    Task<SimLeasePtr> acquire(detail::Ref<const detail::Claim> claim, LockOptions how, Endings endings) {
+    Task<SimLeasePtr> acquire(detail::Ref<const detail::LockSpec> spec, LockOptions how, Endings endings) {
         const Blocked blocked{blocked_};
         const std::optional<TimePoint>& cancel_at = endings.cancel_at;
         detail::Call call{detail::CallbackThread::any};
@@ -464,15 +465,15 @@ class SimClient final {
         const TimePoint began = engine_.now();
         const auto delayed_before = delayed();
         const auto paused_before = paused_total_;
-        const milliseconds attempt_time = claim->rounds_per_attempt() * plan_.patience();
-        note("wants ", claim->only_reads() ? "to read " : "", claim->resources.front(),
-             claim->resources.size() > 1 ? " and more" : "", " for ", how.ttl);
+        const milliseconds attempt_time = spec->rounds_per_attempt() * plan_.patience();
+        note("wants ", spec->only_reads() ? "to read " : "", spec->resources.front(),
+             spec->resources.size() > 1 ? " and more" : "", " for ", how.ttl);
         std::optional<Result<SimLeasePtr>> awaited;
         if (plan_.awaits) {
             how.stop = calls_.back().stop.get_token();
-            awaited = co_await async_.acquire(std::move(claim), how, endings.give_up_at);
+            awaited = co_await async_.acquire(std::move(spec), how, endings.give_up_at);
         } else {
-            awaited = co_await locker_.join_or_acquire(std::move(claim), how, &call);
+            awaited = co_await locker_.join_or_acquire(std::move(spec), how, &call);
         }
         engine_.finish(call);
         std::erase_if(calls_, [&](const ActiveCall& active) { return active.call == &call; });
@@ -519,7 +520,7 @@ class SimClient final {
         abandoned_.push_back(token->str());
         const bool is_alone = !lease->hands_over_fences() || random.chance(75);
         auto fences = is_alone ? detail::Numbers{} : lease->current_fences();
-        handovers_.post({lease->claim->resources, *token, std::move(fences), lease->current_claim().modes});
+        handovers_.post({lease->spec->resources, *token, std::move(fences), lease->current_spec().modes});
         co_return true;
     }
 
@@ -529,13 +530,13 @@ class SimClient final {
         const Instant began_true = network_.now();
         const auto delayed_before = delayed();
         const bool is_same_fence = !handed.fences.empty();
-        auto claim = claims_.of(handed.resources, handed.modes);
+        auto spec = specs_.of(handed.resources, handed.modes);
         std::optional<Result<SimLeasePtr>> awaited;
         if (plan_.awaits) {
             const LockOptions how{.ttl = ttl};
-            awaited = co_await async_.adopt(std::move(claim), handed.token, handed.fences, how, std::nullopt);
+            awaited = co_await async_.adopt(std::move(spec), handed.token, handed.fences, how, std::nullopt);
         } else {
-            awaited = co_await locker_.adopt(std::move(claim), handed.token, handed.fences, ttl, nullptr);
+            awaited = co_await locker_.adopt(std::move(spec), handed.token, handed.fences, ttl, nullptr);
         }
         if (is_over_) co_return nullptr;
         Result<SimLeasePtr>& result = *awaited;
@@ -585,7 +586,7 @@ class SimClient final {
     }
 
     Task<bool> share(SimLeasePtr lease) {
-        if (lease->current_claim().only_reads() || lease->claim->pool) co_return false;
+        if (lease->current_spec().only_reads() || lease->spec->pool) co_return false;
         const Blocked blocked{blocked_};
         const TimePoint began = engine_.now();
         const Instant began_true = network_.now();
@@ -711,7 +712,7 @@ class SimClient final {
     HandOvers& handovers_;
     const Plan& plan_;
     std::uint32_t index_;
-    Claims claims_{plan_, index_};
+    LockSpecs specs_{plan_, index_};
     ClientTime time_;
     Throttle throttle_{time_, Random{plan_.seed, 8100 + index_}};
 

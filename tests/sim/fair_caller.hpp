@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "redlock/task.hpp"
-#include "sim/claims.hpp"
+#include "sim/lock_specs.hpp"
 #include "sim/plan.hpp"
 #include "sim/random.hpp"
 #include "sim/visit.hpp"
@@ -39,23 +39,23 @@ class FairCaller {
 
     [[nodiscard]] Instant now() const { return client_.network_.now(); }
 
-    [[nodiscard]] Task<SimLeasePtr> acquire(const Claims::Ptr& claim, const Plan::Call& call) {
-        return client_.acquire(claim, {.ttl = plan_.ttl, .wait = call.wait}, {});
+    [[nodiscard]] Task<SimLeasePtr> acquire(const LockSpecs::Ptr& spec, const Plan::Call& call) {
+        return client_.acquire(spec, {.ttl = plan_.ttl, .wait = call.wait}, {});
     }
 
     Task<bool> pay_visit(const Plan::Call& call) {
         co_await sleep(call.at);
         if (client_.is_over_) co_return false;
-        const Claims::Ptr claim = client_.claims_.for_call(call);
-        SimLeasePtr lease = co_await acquire(claim, call);
+        const LockSpecs::Ptr spec = client_.specs_.for_call(call);
+        SimLeasePtr lease = co_await acquire(spec, call);
         if (client_.is_over_) co_return false;
         const bool was_frozen = !visit_.is_waiting();
         if (lease) {
             const auto denies = [](const detail::Ballot& ballot) { return ballot.vote == Vote::denied; };
-            visit_.on_served(lease->claim->permit, detail::any_of(lease->grant->summary->ballots, denies));
-            visit_.on_granted(lease->claim->permit);
+            visit_.on_served(lease->spec->permit, detail::any_of(lease->grant->summary->ballots, denies));
+            visit_.on_granted(lease->spec->permit);
             co_await sleep(call.hold);
-            visit_.on_released(lease->claim->permit);
+            visit_.on_released(lease->spec->permit);
         }
         if (!was_frozen) visit_.on_gone();
         if (lease && !client_.is_over_) co_await client_.release(std::move(lease));
@@ -91,22 +91,22 @@ class FairCaller {
 
     Task<bool> use_resource(const Plan::Loop& loop) {
         const Instant began = now();
-        const Claims::Ptr claim = client_.claims_.for_call(loop.call);
+        const LockSpecs::Ptr spec = client_.specs_.for_call(loop.call);
         visit_.on_busy_call();
-        SimLeasePtr lease = co_await acquire(claim, loop.call);
+        SimLeasePtr lease = co_await acquire(spec, loop.call);
         if (client_.is_over_) co_return false;
-        visit_.on_busy_call_ended(began, lease ? std::optional{lease->claim->permit} : std::nullopt);
+        visit_.on_busy_call_ended(began, lease ? std::optional{lease->spec->permit} : std::nullopt);
         if (!lease) co_return false;
         const Instant hold = random_.between(loop.call.hold / 2, loop.call.hold);
         co_await sleep(hold);
         if (visit_.held_until() > now()) co_await sleep(visit_.held_until() - now());
-        visit_.on_released(lease->claim->permit);
+        visit_.on_released(lease->spec->permit);
         co_return co_await release(std::move(lease), loop);
     }
 
     Task<bool> use_other_name(const Plan::Loop& loop) {
-        const Claims::Ptr claim = client_.claims_.own();
-        SimLeasePtr lease = co_await acquire(claim, loop.call);
+        const LockSpecs::Ptr spec = client_.specs_.own();
+        SimLeasePtr lease = co_await acquire(spec, loop.call);
         if (!lease) co_return false;
         co_return co_await release(std::move(lease), loop);
     }

@@ -37,7 +37,7 @@ class History {
         ++acquired_count_;
         const bool has_joined = lease->origin == detail::Origin::joined;
         readers_.joined += has_joined ? 1 : 0;
-        if (lease->claim->pool) check_permits(*lease->claim->pool);
+        if (lease->spec->pool) check_permits(*lease->spec->pool);
         check_fences(*lease, time.when(has_joined ? lease->grant->granted_at : lease->acquired_at));
     }
 
@@ -45,7 +45,7 @@ class History {
     /// acquisition of what it wrote.
     void shared(const SimLease& lease, Instant began) {
         ++readers_.shares;
-        check_extension(*lease.claim, lease, lease.grant->fences, began);
+        check_extension(*lease.spec, lease, lease.grant->fences, began);
         check_fences(lease, began, /*is_share=*/true);
     }
 
@@ -81,7 +81,7 @@ class History {
 
     /// Records that an extension that started at `began` was confirmed.
     void extended(const SimLease& lease, Instant began) {
-        check_extension(lease.current_claim(), lease, lease.current_fences(), began);
+        check_extension(lease.current_spec(), lease, lease.current_fences(), began);
     }
 
     void report(Property property, std::string what) {
@@ -137,10 +137,10 @@ class History {
         }
     };
 
-    [[nodiscard]] static bool reads(const detail::Claim& claim, std::string_view resource) {
+    [[nodiscard]] static bool reads(const detail::LockSpec& spec, std::string_view resource) {
         const auto at =
-            std::find(claim.resources.begin(), claim.resources.end(), resource) - claim.resources.begin();
-        return claim.has_readers() && claim.modes[static_cast<std::size_t>(at)] == '1';
+            std::find(spec.resources.begin(), spec.resources.end(), resource) - spec.resources.begin();
+        return spec.has_readers() && spec.modes[static_cast<std::size_t>(at)] == '1';
     }
     struct Adoption {
         std::uint32_t client;
@@ -153,13 +153,13 @@ class History {
         bool is_read;
     };
 
-    void check_extension(const detail::Claim& claim, const SimLease& lease, const detail::Numbers& fences,
+    void check_extension(const detail::LockSpec& spec, const SimLease& lease, const detail::Numbers& fences,
                          Instant began) {
         for (const Completion& other : completions_) {
             if (other.at > began) continue;
             for (std::size_t i = 0; i < fences.size(); ++i) {
-                if (other.resource != claim.resources[i] || other.fence <= fences[i]) continue;
-                if (other.is_read && reads(claim, other.resource)) continue;
+                if (other.resource != spec.resources[i] || other.fence <= fences[i]) continue;
+                if (other.is_read && reads(spec, other.resource)) continue;
                 // If clients share a lock's token, only the fencing counter prevents this.
                 const bool rests_on_counter = is_adopted_twice(lease);
                 report_unless(excuse_for(other, rests_on_counter), Property::fencing,
@@ -178,12 +178,12 @@ class History {
         }
     }
 
-    void check_permits(const detail::Claim& pool) {
+    void check_permits(const detail::LockSpec& pool) {
         ++readers_.permits;
         std::size_t held = 0;
         std::vector<Excuse> excuses;
         for (const Tenure& tenure : tenures_) {
-            if (!tenure.lease->claim->pool || !tenure.is_valid()) continue;
+            if (!tenure.lease->spec->pool || !tenure.is_valid()) continue;
             ++held;
             if (const auto excuse = excuse_for(tenure)) excuses.push_back(*excuse);
         }
@@ -204,11 +204,11 @@ class History {
         }
         for (const Tenure& other : tenures_) {
             if (other.lease == tenure.lease || !(other.is_valid() || other.is_kept())) continue;
-            for (const std::string& resource : tenure.lease->claim->resources) {
-                const auto& theirs = other.lease->claim->resources;
+            for (const std::string& resource : tenure.lease->spec->resources) {
+                const auto& theirs = other.lease->spec->resources;
                 if (std::find(theirs.begin(), theirs.end(), resource) == theirs.end()) continue;
-                if (reads(tenure.lease->current_claim(), resource) &&
-                    reads(other.lease->current_claim(), resource)) {
+                if (reads(tenure.lease->current_spec(), resource) &&
+                    reads(other.lease->current_spec(), resource)) {
                     readers_.side_by_side += tenure.client != other.client ? 1 : 0;
                     continue;
                 }
@@ -260,9 +260,9 @@ class History {
 
     void check_fences(const SimLease& lease, Instant began, bool is_share = false) {
         for (std::size_t i = 0; i < lease.grant->fences.size(); ++i) {
-            const std::string& resource = lease.claim->resources[i];
-            if (is_share && reads(*lease.claim, resource)) continue;
-            const bool is_read = reads(lease.current_claim(), resource);
+            const std::string& resource = lease.spec->resources[i];
+            if (is_share && reads(*lease.spec, resource)) continue;
+            const bool is_read = reads(lease.current_spec(), resource);
             const auto fence = static_cast<std::int64_t>(lease.fencing_token(i));
             for (const Completion& other : completions_) {
                 if (other.resource != resource || (is_read && other.is_read)) continue;

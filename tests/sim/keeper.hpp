@@ -9,9 +9,9 @@
 #include <optional>
 #include <utility>
 
-#include "sim/claims.hpp"
 #include "sim/handovers.hpp"
 #include "sim/kept_locks.hpp"
+#include "sim/lock_specs.hpp"
 #include "sim/plan.hpp"
 #include "sim/random.hpp"
 
@@ -41,12 +41,12 @@ class Keeper {
     /// All workers begin at once, so the first lock is often granted by a bare quorum.
     Task<bool> work(Random random) {
         const bool polls = random.chance(50);
-        const Claims::Ptr claim = draw_claim(random);
-        const bool only_passes_by = claim->only_reads() && random.chance(30);
+        const LockSpecs::Ptr spec = draw_spec(random);
+        const bool only_passes_by = spec->only_reads() && random.chance(30);
         while (time_left().count() > 0) {
             LockOptions how{.ttl = plan_.ttl};
             if (!polls) how.wait = std::chrono::ceil<milliseconds>(time_left());
-            SimLeasePtr lease = co_await client_.acquire(claim, how, {});
+            SimLeasePtr lease = co_await client_.acquire(spec, how, {});
             // If a majority is in quarantine, a try fails at once. A tight loop would use up the events.
             if (!lease && client_.last_failure_ == errc::unreachable && plan_.poll_pause < plan_.delay)
                 co_await sleep(plan_.longest_round_trip());
@@ -60,11 +60,11 @@ class Keeper {
 
     /// The attempts of such a crowd overlap on a node that lacks the holder's key.
     Task<bool> crowd_in(Random random) {
-        const Claims::Ptr claim = draw_claim(random);
+        const LockSpecs::Ptr spec = draw_spec(random);
         const LockOptions how{.ttl = plan_.ttl};
         co_await sleep(plan_.outages[0].end);
         while (!client_.is_over_ && client_.network_.now() < plan_.outages[1].start) {
-            SimLeasePtr lease = co_await client_.acquire(claim, how, {});
+            SimLeasePtr lease = co_await client_.acquire(spec, how, {});
             if (lease && !client_.is_over_) co_return co_await client_.release(std::move(lease));
             const Instant pause = random.between(Instant{0}, 4 * plan_.delay);
             co_await sleep(pause);
@@ -126,21 +126,21 @@ class Keeper {
         // An abandoned key would block a node for a ttl after its fault, as that of a crashed client does.
         if (!adopted && !client_.is_over_) {
             const auto keys = token == lease->grant->token ? lease->grant : nullptr;
-            client_.engine_.submit(client_.locker_.rounds().release(lease->current_claim(), token, keys));
+            client_.engine_.submit(client_.locker_.rounds().release(lease->current_spec(), token, keys));
         }
         co_return adopted;
     }
 
-    [[nodiscard]] Claims::Ptr draw_claim(Random& random) const {
-        const Claims& claims = client_.claims_;
+    [[nodiscard]] LockSpecs::Ptr draw_spec(Random& random) const {
+        const LockSpecs& specs = client_.specs_;
         switch (plan_.kept) {
-            case Plan::Kept::writers: return claims.red();
-            case Plan::Kept::readers: return random.chance(65) ? claims.red_to_read() : claims.red();
-            case Plan::Kept::permits: return claims.permit_of(2);
+            case Plan::Kept::writers: return specs.red();
+            case Plan::Kept::readers: return random.chance(65) ? specs.red_to_read() : specs.red();
+            case Plan::Kept::permits: return specs.permit_of(2);
             case Plan::Kept::pairs: break;
         }
-        if (random.chance(30)) return claims.of({random.chance(50) ? "red" : "blue"});
-        return claims.of({"red", "blue"}, random.chance(50) ? "" : random.chance(50) ? "10" : "11");
+        if (random.chance(30)) return specs.of({random.chance(50) ? "red" : "blue"});
+        return specs.of({"red", "blue"}, random.chance(50) ? "" : random.chance(50) ? "10" : "11");
     }
 
     Client& client_;

@@ -114,13 +114,13 @@ class KeptLocks {
     [[nodiscard]] bool lacks(SimNode& node, const SimLease& lease) const {
         static_cast<void>(node.redis().entries_at(node.wall_us()));
         ModelStore& store = node.redis().store();
-        const detail::Claim& claim = lease.current_claim();
+        const detail::LockSpec& spec = lease.current_spec();
         const std::string& token = lease.grant->token.str();
         bool is_lacking = false;
-        for (std::size_t i = 0; i < claim.resources.size(); ++i) {
-            const std::string& resource = claim.resources[i];
+        for (std::size_t i = 0; i < spec.resources.size(); ++i) {
+            const std::string& resource = spec.resources[i];
             const auto reading = store.reading_at(resource);
-            if (reading && claim.has_readers() && claim.modes[i] == '1') {
+            if (reading && spec.has_readers() && spec.modes[i] == '1') {
                 const auto readers = store.members_of(detail::fence_key(resource, detail::readers_suffix));
                 const auto is_ours = [&](const ModelStore::Member& reader) { return reader.name == token; };
                 is_lacking |= reading->sole != token && std::none_of(readers.begin(), readers.end(), is_ours);

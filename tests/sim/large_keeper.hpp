@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "redlock/task.hpp"
-#include "sim/claims.hpp"
 #include "sim/kept_locks.hpp"
+#include "sim/lock_specs.hpp"
 #include "sim/plan.hpp"
 #include "sim/random.hpp"
 
@@ -35,21 +35,21 @@ class LargeKeeper {
     }
 
     /// Readers share a few names, so most of them join.
-    [[nodiscard]] Claims::Ptr claim_of(std::uint64_t lock) const {
+    [[nodiscard]] LockSpecs::Ptr spec_of(std::uint64_t lock) const {
         const bool has_readers = plan_.kept == Plan::Kept::readers;
         std::vector<std::string> names;
         for (std::uint32_t i = 0; i < plan_.lock_width; ++i)
             names.push_back(detail::joined({has_readers ? lock % 4 : lock, "/", i}));
-        return client_.claims_.of(
-            std::move(names), std::string(has_readers && client_.index_ == 0 ? plan_.lock_width : 0, '1'));
+        return client_.specs_.of(std::move(names),
+                                 std::string(has_readers && client_.index_ == 0 ? plan_.lock_width : 0, '1'));
     }
 
     Task<bool> hold(std::uint32_t first, std::uint32_t step) {
         std::vector<SimLeasePtr> held;
         const LockOptions how{.ttl = plan_.ttl, .wait = std::chrono::seconds{10}};
         for (std::uint32_t lock = first; lock < plan_.lock_count; lock += step) {
-            const Claims::Ptr claim = claim_of(lock);
-            Result<SimLeasePtr> result = co_await client_.locker_.join_or_acquire(claim, how, nullptr);
+            const LockSpecs::Ptr spec = spec_of(lock);
+            Result<SimLeasePtr> result = co_await client_.locker_.join_or_acquire(spec, how, nullptr);
             if (client_.is_over_) co_return false;
             if (!result) {
                 client_.history_.report(Property::progress, result.error().message());
@@ -80,11 +80,10 @@ class LargeKeeper {
             for (int i = 0; i < attempts && !client_.is_over_ &&
                             client_.network_.now() < outage.end + Plan::restart_pause;
                  ++i) {
-                const Claims::Ptr claim = claim_of(random.below(plan_.lock_count));
+                const LockSpecs::Ptr spec = spec_of(random.below(plan_.lock_count));
                 const Result<SimLeasePtr> result =
-                    co_await client_.locker_.try_acquire(claim, plan_.ttl, nullptr);
-                if (result)
-                    client_.history_.report(Property::exclusion, "a rival got " + claim->resources[0]);
+                    co_await client_.locker_.try_acquire(spec, plan_.ttl, nullptr);
+                if (result) client_.history_.report(Property::exclusion, "a rival got " + spec->resources[0]);
             }
         }
         co_return true;

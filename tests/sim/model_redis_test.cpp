@@ -247,11 +247,11 @@ TEST_F(ModelAgainstRedis, agrees_on_readers_and_permits) {
 // After each random request, a writer and a reader ask whether they hold the key.
 TEST_F(ModelAgainstRedis, agrees_on_who_holds_a_watched_key) {
     RequestSource source{13, /*has_readers=*/true};
-    const detail::Claim writing{{"red"}};
-    detail::Claim reading = writing;
+    const detail::LockSpec writing{{"red"}};
+    detail::LockSpec reading = writing;
     reading.modes = "1";
-    const auto holds = [&](const detail::Claim& claim) {
-        return runs(detail::watch_command(claim, Token::parse("ours"))) && got_ == "1" ? 1 : 0;
+    const auto holds = [&](const detail::LockSpec& spec) {
+        return runs(detail::watch_command(spec, Token::parse("ours"))) && got_ == "1" ? 1 : 0;
     };
     int writes = 0;
     int reads = 0;
@@ -292,8 +292,8 @@ TEST_F(ModelAgainstRedis, agrees_on_what_a_full_node_refuses) {
 
 // A writer is called at any microsecond, but its call runs out in whole milliseconds, as keys do.
 TEST_F(ModelAgainstRedis, agrees_on_the_time_that_a_called_writer_has_left) {
-    const detail::Claim writing{{"red"}, {}, "redlock-queue"};
-    detail::Claim reading = writing;
+    const detail::LockSpec writing{{"red"}, {}, "redlock-queue"};
+    detail::LockSpec reading = writing;
     reading.modes = "1";
     const std::string channel = RequestSource::channels[0];
     change_subscription(0);
@@ -313,8 +313,8 @@ TEST_F(ModelAgainstRedis, agrees_on_the_time_that_a_called_writer_has_left) {
 
 // The second release notifies the called writer again, and returns its score.
 TEST_F(ModelAgainstRedis, agrees_on_the_millisecond_in_which_a_writer_was_called) {
-    const detail::Claim writing{{"red"}, {}, "redlock-queue"};
-    detail::Claim reading = writing;
+    const detail::LockSpec writing{{"red"}, {}, "redlock-queue"};
+    detail::LockSpec reading = writing;
     reading.modes = "1";
     const std::string channel = RequestSource::channels[0];
     const Token token = Token::parse("ours");
@@ -391,10 +391,10 @@ TEST_F(ModelAgainstRedis, agrees_if_the_user_may_not_access_the_queues) {
 // A proposal is capped at one day ahead of the node's clock, unless it is close to the counter.
 TEST_F(ModelAgainstRedis, both_cap_oversized_proposals) {
     constexpr std::int64_t wild = 5'000'000'000'000'000;
-    const detail::Claim claim{{"red"}, "redlock-fence"};
+    const detail::LockSpec spec{{"red"}, "redlock-fence"};
     const std::array<std::int64_t, 1> proposals{wild};
     const auto [real, modelled] =
-        replies_to(detail::acquire_command(claim, Token::parse("ours"), 10s, {1h, proposals}));
+        replies_to(detail::acquire_command(spec, Token::parse("ours"), 10s, {1h, proposals}));
     ASSERT_EQ(real.elements.size(), 2U);
     ASSERT_EQ(modelled.elements.size(), 2U);
     EXPECT_NEAR(static_cast<double>(modelled.elements[1]), static_cast<double>(real.elements[1].integer),
@@ -413,7 +413,7 @@ TEST_F(ModelAgainstRedis, both_cap_oversized_proposals) {
         }
         const std::array<std::int64_t, 1> next{counter + ahead};
         const auto [there, here] =
-            replies_to(detail::acquire_command(claim, Token::parse("ours"), 10s, {1h, next}));
+            replies_to(detail::acquire_command(spec, Token::parse("ours"), 10s, {1h, next}));
         ASSERT_EQ(there.elements.size(), 2U) << ahead;
         ASSERT_EQ(here.elements.size(), 2U) << ahead;
         const bool is_cut = ahead > day;
@@ -432,7 +432,7 @@ TEST_F(ModelAgainstRedis, both_cap_oversized_proposals) {
 // Puts various values at the queue's key and compares what release, enlist and delist do with them.
 TEST_F(ModelAgainstRedis, both_leave_foreign_queues_alone) {
     const std::string key = detail::queue_key("red");
-    const detail::Claim claim{{"red"}, {}, "redlock-queue"};
+    const detail::LockSpec spec{{"red"}, {}, "redlock-queue"};
     const Token token = Token::parse("ours");
     const std::string waiter = std::string{RequestSource::channels[2]} + " 7";
     const auto request = [](const std::vector<std::string>& words) {
@@ -441,9 +441,9 @@ TEST_F(ModelAgainstRedis, both_leave_foreign_queues_alone) {
         return std::string{writer.finish()};
     };
     const std::vector<std::string> asked{
-        detail::release_command(claim, token).with_script_text(),
-        detail::enlist_command(claim, waiter, 5, 60s).with_script_text(),
-        detail::delist_command(claim, waiter).with_script_text(),
+        detail::release_command(spec, token).with_script_text(),
+        detail::enlist_command(spec, waiter, 5, 60s).with_script_text(),
+        detail::delist_command(spec, waiter).with_script_text(),
     };
     for (const char* first : {"job", "job 1", "redlock:1 1", RequestSource::channels[2]}) {
         for (const bool has_ttl : {true, false}) {
@@ -472,7 +472,7 @@ TEST_F(ModelAgainstRedis, both_leave_foreign_queues_alone) {
 
 // The commit of an adoption must be above the counter; the commit of an acquisition need not.
 TEST_F(ModelAgainstRedis, agrees_on_commits_above_the_counter) {
-    const detail::Claim claim{{"red"}, "redlock-fence"};
+    const detail::LockSpec spec{{"red"}, "redlock-fence"};
     const Token token = Token::parse("ours");
     using Both = std::pair<std::int64_t, std::int64_t>;
     const auto says_both = [&](const detail::Command& command) {
@@ -480,9 +480,9 @@ TEST_F(ModelAgainstRedis, agrees_on_commits_above_the_counter) {
         return Both{real.integer, modelled.integer};
     };
     const auto commit = [&](std::int64_t fence, bool above) {
-        return detail::commit_command(claim, token, 1h, std::array{fence}, above);
+        return detail::commit_command(spec, token, 1h, std::array{fence}, above);
     };
-    says_both(detail::acquire_command(claim, token, 60s, {1h, std::array{std::int64_t{7}}}));
+    says_both(detail::acquire_command(spec, token, 60s, {1h, std::array{std::int64_t{7}}}));
     EXPECT_EQ(says_both(commit(7, false)), (Both{1, 1}));
     EXPECT_EQ(says_both(commit(7, true)), (Both{0, 0}));
     EXPECT_EQ(says_both(commit(8, true)), (Both{1, 1}));

@@ -270,7 +270,7 @@ class SimNode {
     if (is(detail::commit_script) || is(detail::reader_commit_script)) return "commit";
     if (is(detail::adopt_script) || is(detail::reader_adopt_script)) return "adopt";
     if (is(detail::extend_script)) return "extend";
-    if (is(detail::put_back_script)) return "put back";
+    if (is(detail::restore_script)) return "put back";
     if (is(detail::enlist_script)) return "enlist";
     if (is(detail::delist_script) || is(detail::permit_delist_script)) return "delist";
     return is(detail::release_script) ? "release" : "unknown script";

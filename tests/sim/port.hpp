@@ -23,14 +23,14 @@ struct Port {
     Instant failed_at{0};
     Instant failure_took{0};
     Instant retry_at{0};
-    unsigned failures = 0;      ///< since the last answered request
-    bool has_answered = false;  ///< on this connection
-    bool is_promising = false;  ///< as Backoff::is_clear() decides
+    unsigned failures = 0;          ///< since the last answered request
+    bool has_answered = false;      ///< on this connection
+    bool may_connect_soon = false;  ///< as Backoff::is_clear() decides
 
     /// Connects, and subscribes if a channel is given.
     void open(Network& network, std::uint32_t client, std::uint32_t node, std::string_view channel = {}) {
         stage = Stage::connecting;
-        is_promising = failures == 0 || network.now() > retry_at + failure_took;
+        may_connect_soon = failures == 0 || network.now() > retry_at + failure_took;
         opened_at = network.now();
         connect_by = network.now() + network.plan().options.connect_timeout;
         connection = network.open(client, node, channel);

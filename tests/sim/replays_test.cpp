@@ -73,7 +73,7 @@ TEST(Replay, R65_a_late_grant_does_not_make_up_for_an_extension) {
 
 // If the quorum set the pace, the restarted node would fall behind, seem to hang, and be passed over.
 TEST(Replay, R53_repairs_go_at_the_pace_of_the_node_that_gets_the_keys) {
-    replay({Family::large, 1'656'521'778'287}, "quorum_outruns_put_backs");
+    replay({Family::large, 1'656'521'778'287}, "quorum_outruns_restores");
 }
 
 // A node's clock jumps by a ttl, 5 ms after a bare quorum has granted a lock. No repair is that quick.

@@ -35,31 +35,31 @@ class RequestSource {
         if (which == 13) return of_others();
         if (which >= 9) return of_waiting(which);
         const bool is_fenced = which == 3 || which == 6 || random_.chance(70);
-        const detail::Claim claim = draw_claim(is_fenced);
+        const detail::LockSpec spec = draw_spec(is_fenced);
         const Token token = Token::parse(random_.chance(50) ? "ours" : "theirs:" + std::string(40, 'a'));
         const milliseconds ttl = draw_ttl();
         const milliseconds fence_ttl = milliseconds{1000} + draw_ttl();
-        const std::vector<std::int64_t> fences = draw_fences(claim);
+        const std::vector<std::int64_t> fences = draw_fences(spec);
         switch (which) {
             case 0:
             case 1: {
                 const detail::FenceRequest fence{fence_ttl, fences, random_.between(1, 3)};
-                return bytes(detail::acquire_command(claim, token, ttl, fence));
+                return bytes(detail::acquire_command(spec, token, ttl, fence));
             }
             case 2:
-                if (is_fenced && claim.resources.size() == 1 && random_.chance(60))
-                    return bytes(detail::will_command(random_.chance(70) ? with_queues(claim) : claim, token,
+                if (is_fenced && spec.resources.size() == 1 && random_.chance(60))
+                    return bytes(detail::will_command(random_.chance(70) ? with_queues(spec) : spec, token,
                                                       fences[0]));
-                return bytes(detail::release_command(with_queues(claim), token));
-            case 3: return bytes(detail::commit_command(claim, token, fence_ttl, fences, random_.chance(50)));
+                return bytes(detail::release_command(with_queues(spec), token));
+            case 3: return bytes(detail::commit_command(spec, token, fence_ttl, fences, random_.chance(50)));
             case 4: {
-                const std::int64_t raise = draw_raise(claim);
-                return bytes(detail::hold_command(Kind::extend, claim, token, ttl, fence_ttl, fences,
+                const std::int64_t raise = draw_raise(spec);
+                return bytes(detail::hold_command(Kind::extend, spec, token, ttl, fence_ttl, fences,
                                                   random_.one_in(4), raise));
             }
-            case 5: return bytes(detail::hold_command(Kind::put_back, claim, token, ttl, fence_ttl, fences));
-            case 6: return bytes(detail::adopt_command(claim, token, fence_ttl, fences));
-            default: return random_.one_in(4) ? bytes(detail::probe_command(claim)) : plain(ttl);
+            case 5: return bytes(detail::hold_command(Kind::restore, spec, token, ttl, fence_ttl, fences));
+            case 6: return bytes(detail::adopt_command(spec, token, fence_ttl, fences));
+            default: return random_.one_in(4) ? bytes(detail::probe_command(spec)) : plain(ttl);
         }
     }
 
@@ -84,19 +84,19 @@ class RequestSource {
     /// Uses few waiters, so that they return, leave and get notified, and few timestamps, so that some are
     /// equal.
     [[nodiscard]] std::string of_waiting(std::uint64_t which) {
-        detail::Claim claim = with_queues(draw_claim(random_.chance(70)));
-        if (has_readers_ && random_.chance(50)) claim.modes = draw_modes(claim);
+        detail::LockSpec spec = with_queues(draw_spec(random_.chance(70)));
+        if (has_readers_ && random_.chance(50)) spec.modes = draw_modes(spec);
         const std::string waiter = draw_waiter();
         const std::int64_t since = draw_since();
-        if (which == 12) return bytes(detail::delist_command(claim, waiter));
-        const std::vector<std::int64_t> counters = draw_fences(claim);
+        if (which == 12) return bytes(detail::delist_command(spec, waiter));
+        const std::vector<std::int64_t> counters = draw_fences(spec);
         std::vector<detail::Yielded> yielded;
         if (random_.chance(40)) yielded.push_back({0, counters});
-        return bytes(detail::enlist_command(claim, waiter, since, draw_ttl(), yielded));
+        return bytes(detail::enlist_command(spec, waiter, since, draw_ttl(), yielded));
     }
 
     /// The waiter yields none, one or both of the permits, in any order.
-    [[nodiscard]] std::string permit_enlist(detail::Claim& pool, const std::string& waiter,
+    [[nodiscard]] std::string permit_enlist(detail::LockSpec& pool, const std::string& waiter,
                                             std::int64_t since) {
         if (random_.chance(70)) pool.fence_suffix = "redlock-fence";
         const std::vector<std::int64_t> first = draw_fences(pool);
@@ -120,8 +120,8 @@ class RequestSource {
 
     [[nodiscard]] std::int64_t draw_since() { return 1'750'000'000'000'000 + random_.between(0, 3); }
 
-    [[nodiscard]] std::string draw_modes(const detail::Claim& claim) {
-        std::string modes(claim.resources.size(), '1');
+    [[nodiscard]] std::string draw_modes(const detail::LockSpec& spec) {
+        std::string modes(spec.resources.size(), '1');
         if (random_.one_in(4)) modes[random_.below(modes.size())] = '0';
         return modes;
     }
@@ -129,43 +129,43 @@ class RequestSource {
     [[nodiscard]] std::string of_readers() {
         using Kind = detail::Command::Kind;
         const std::uint64_t which = random_.below(16);
-        detail::Claim claim = with_queues(draw_claim(which < 2 || random_.chance(80)));
-        claim.modes = draw_modes(claim);
+        detail::LockSpec spec = with_queues(draw_spec(which < 2 || random_.chance(80)));
+        spec.modes = draw_modes(spec);
         const std::array<std::string, 3> tokens{"ours", "theirs:" + std::string(40, 'a'), "third"};
         const Token token = Token::parse(tokens[random_.below(tokens.size())]);
         const milliseconds ttl = draw_ttl();
         const milliseconds fence_ttl = milliseconds{1000} + draw_ttl();
-        const std::vector<std::int64_t> fences = draw_fences(claim);
+        const std::vector<std::int64_t> fences = draw_fences(spec);
         const detail::FenceRequest fence{fence_ttl, fences};
-        const std::string resource = claim.resources.front();
+        const std::string resource = spec.resources.front();
         switch (which) {
-            case 0: return bytes(detail::reader_adopt_command(claim, token, fence_ttl, fences));
+            case 0: return bytes(detail::reader_adopt_command(spec, token, fence_ttl, fences));
             case 1:
                 return bytes(
-                    detail::reader_commit_command(claim, token, fence_ttl, fences, random_.chance(50)));
+                    detail::reader_commit_command(spec, token, fence_ttl, fences, random_.chance(50)));
             case 2:
             case 3: {
-                const std::int64_t raise = which == 2 ? draw_raise(claim) : 0;
-                return bytes(detail::reader_hold_command(which == 2 ? Kind::extend : Kind::put_back, claim,
+                const std::int64_t raise = which == 2 ? draw_raise(spec) : 0;
+                return bytes(detail::reader_hold_command(which == 2 ? Kind::extend : Kind::restore, spec,
                                                          token, ttl, fence_ttl, fences, random_.chance(50),
                                                          raise));
             }
             case 4:
-                if (random_.chance(70)) claim.modes.clear();
-                return bytes(detail::share_command(claim, token, fence_ttl, random_.between(1, 12), fences));
-            case 5: return bytes(detail::read_command(claim, "0", {}, {{}, fences}, draw_since()));
+                if (random_.chance(70)) spec.modes.clear();
+                return bytes(detail::share_command(spec, token, fence_ttl, random_.between(1, 12), fences));
+            case 5: return bytes(detail::read_command(spec, "0", {}, {{}, fences}, draw_since()));
             case 6:
-                if (random_.chance(50)) claim.modes.clear();
-                return bytes(detail::leave_command(claim, token, ttl));
+                if (random_.chance(50)) spec.modes.clear();
+                return bytes(detail::leave_command(spec, token, ttl));
             case 7:
             case 8:
-            case 9: return bytes(detail::leave_command(claim, token));
+            case 9: return bytes(detail::leave_command(spec, token));
             case 10: return of_waiting(random_.chance(70) ? 11 : 12);
             case 11: return on_set(detail::fence_key(resource, detail::readers_suffix));
             case 12:
                 return request(
                     {"DEL", detail::fence_key(resource)});  // so that counters stay near the values
-            default: return bytes(detail::read_command(claim, token.str(), ttl, fence, draw_since()));
+            default: return bytes(detail::read_command(spec, token.str(), ttl, fence, draw_since()));
         }
     }
 
@@ -175,7 +175,7 @@ class RequestSource {
     }
 
     [[nodiscard]] std::string of_permits() {
-        detail::Claim pool = with_queues({{"red"}});
+        detail::LockSpec pool = with_queues({{"red"}});
         pool.permits = 2;
         const std::string permit = detail::permit_name("red", random_.below(2));
         const std::string waiter = draw_waiter();
@@ -199,9 +199,9 @@ class RequestSource {
         return bytes(detail::peek_command({{resource}, "redlock-fence"}));
     }
 
-    [[nodiscard]] static detail::Claim with_queues(detail::Claim claim) {
-        claim.queue_suffix = "redlock-queue";
-        return claim;
+    [[nodiscard]] static detail::LockSpec with_queues(detail::LockSpec spec) {
+        spec.queue_suffix = "redlock-queue";
+        return spec;
     }
 
     /// Encodes a command, sometimes with the script's text instead of its SHA.
@@ -254,26 +254,26 @@ class RequestSource {
         }
     }
 
-    [[nodiscard]] std::vector<std::int64_t> draw_fences(const detail::Claim& claim) {
-        std::vector<std::int64_t> fences(claim.counter_count());
+    [[nodiscard]] std::vector<std::int64_t> draw_fences(const detail::LockSpec& spec) {
+        std::vector<std::int64_t> fences(spec.counter_count());
         for (std::int64_t& fence : fences) fence = random_.between(1, 12);
         return fences;
     }
 
-    [[nodiscard]] std::int64_t draw_raise(const detail::Claim& claim) {
-        return claim.is_fenced() && random_.chance(50) ? random_.between(6, 14) : 0;
+    [[nodiscard]] std::int64_t draw_raise(const detail::LockSpec& spec) {
+        return spec.is_fenced() && random_.chance(50) ? random_.between(6, 14) : 0;
     }
 
     /// Some keys expire while the test runs.
     [[nodiscard]] milliseconds draw_ttl() { return random_.spread(milliseconds{1}, milliseconds{100'000}); }
 
-    [[nodiscard]] detail::Claim draw_claim(bool is_fenced) {
-        detail::Claim claim;
+    [[nodiscard]] detail::LockSpec draw_spec(bool is_fenced) {
+        detail::LockSpec spec;
         const std::uint64_t which = random_.below(3);
-        if (which != 0) claim.resources.emplace_back("red");
-        if (which != 1) claim.resources.emplace_back("blue");
-        if (is_fenced) claim.fence_suffix = "redlock-fence";
-        return claim;
+        if (which != 0) spec.resources.emplace_back("red");
+        if (which != 1) spec.resources.emplace_back("blue");
+        if (is_fenced) spec.fence_suffix = "redlock-fence";
+        return spec;
     }
 
     static constexpr std::array<const char*, 6> keys{"red",

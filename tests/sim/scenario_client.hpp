@@ -47,7 +47,7 @@ class ScenarioClient final {
         asked += std::to_string(how.ttl.count()) + " ms";
         if (!is_one_attempt) asked += ", waits up to " + std::to_string(how.wait.count()) + " ms";
         timeline_.note(index_, asked + (how.renew ? ", renewed" : ""));
-        auto result = co_await locker_.acquire(claim(), how, nullptr);
+        auto result = co_await locker_.acquire(spec(), how, nullptr);
         if (!result) {
             timeline_.note(index_, "FAILS: " + votes_of(result.error()));
             co_return nullptr;
@@ -183,13 +183,13 @@ class ScenarioClient final {
         return timeline_.time_of(time_.when(lease.valid_until()));
     }
 
-    [[nodiscard]] detail::Ref<const detail::Claim> claim() const {
+    [[nodiscard]] detail::Ref<const detail::LockSpec> spec() const {
         const std::string resource = "orders/42";
-        auto claim = detail::make_ref<detail::Claim>();
-        claim->resources = {resource};
-        claim->fence_suffix = "redlock-fence";
-        if (engine_.options().notify) claim->queue_suffix = "redlock-queue";
-        return claim;
+        auto spec = detail::make_ref<detail::LockSpec>();
+        spec->resources = {resource};
+        spec->fence_suffix = "redlock-fence";
+        if (engine_.options().notify) spec->queue_suffix = "redlock-queue";
+        return spec;
     }
 
     [[nodiscard]] SimTransport& transport() const { return static_cast<SimTransport&>(engine_.transport()); }

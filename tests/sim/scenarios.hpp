@@ -276,7 +276,7 @@ inline Steps extend_at_200_and_400(ScenarioClient& self) {
     return extend_twice_at(self, 1000ms, 200ms, 400ms);
 }
 
-inline std::string key_put_back() {
+inline std::string key_restore() {
     Scenario scenario{
         R"(
 A minority loses the key, and the holder puts it back. The extension finds the key missing on n2, succeeds on
@@ -364,7 +364,7 @@ inline constexpr std::array all{
     NamedScenario{"waiter_notified", waiter_notified},
     NamedScenario{"holder_dies", holder_dies},
     NamedScenario{"renewal_over_hung_node", renewal_over_hung_node},
-    NamedScenario{"key_put_back", key_put_back},
+    NamedScenario{"key_restore", key_restore},
     NamedScenario{"lease_lost", lease_lost},
     NamedScenario{"restart_in_quarantine", restart_in_quarantine},
     NamedScenario{"clock_jumps", clock_jumps},

@@ -253,13 +253,14 @@ TEST(Excuses, do_not_cover_a_second_holder_beside_another_lease) {
     for (std::uint64_t seed = 1; !violation; ++seed) {
         ASSERT_LT(seed, 1000U) << "no second holder was found";
         std::string shortened;
-        bool was_cut = false;
+        bool lost_connection = false;
         violation =
             violation_beside(Fault::Kind::duplicate, seed, [&](SimNode& node, ModelRedis::Words words) {
-                was_cut = was_cut ||
-                          node.excuse_for(shortened, [](const Mishap& mishap) { return mishap.is_cut(); });
+                lost_connection = lost_connection || node.excuse_for(shortened, [](const Mishap& mishap) {
+                    return mishap.is_cut();
+                });
                 if (words.back() == "exactly") shortened = token_of(words);
-                if (was_cut && name_of(words) == "acquire") node.redis().store().erase("red");
+                if (lost_connection && name_of(words) == "acquire") node.redis().store().erase("red");
             });
         if (violation && violation->property != Property::exclusion) violation.reset();
     }

@@ -10,8 +10,8 @@
 #include <utility>
 
 #include "redlock/task.hpp"
-#include "sim/claims.hpp"
 #include "sim/history.hpp"
+#include "sim/lock_specs.hpp"
 #include "sim/plan.hpp"
 
 namespace redlock::sim {
@@ -38,7 +38,7 @@ class Survivor {
 
         std::uint32_t free = 0;
         for (SimNode& node : client_.network_.nodes()) {
-            if (node.is_up() && node.redis().store().find(kept_->claim->resources.front()) == nullptr) ++free;
+            if (node.is_up() && node.redis().store().find(kept_->spec->resources.front()) == nullptr) ++free;
         }
         expect(free >= detail::quorum_of(plan_.node_count), "the release at the exit");
     }
@@ -60,13 +60,13 @@ class Survivor {
     }
 
     Task<bool> make(const Plan::Call& call) {
-        const Claims::Ptr claim =
-            client_.claims_.of({"at " + std::to_string(call.at.count())}, call.reads ? "1" : "");
-        claim->permits = call.permits;
+        const LockSpecs::Ptr spec =
+            client_.specs_.of({"at " + std::to_string(call.at.count())}, call.reads ? "1" : "");
+        spec->permits = call.permits;
         const LockOptions how{.ttl = plan_.ttl};
         co_await sleep_until(call.at);
         if (client_.is_over_) co_return false;
-        SimLeasePtr lease = co_await client_.acquire(claim, how, {});
+        SimLeasePtr lease = co_await client_.acquire(spec, how, {});
         expect(lease != nullptr, "a try");
         if (!lease) co_return false;
         if (plan_.renews) {

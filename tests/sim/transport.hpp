@@ -49,8 +49,8 @@ class SimTransport : public detail::TransportBase {
         return detail::Sent::connecting;
     }
 
-    [[nodiscard]] bool is_promising(std::size_t node) const override {
-        return ports_[node].stage == Stage::connecting && ports_[node].is_promising;
+    [[nodiscard]] bool may_connect_soon(std::size_t node) const override {
+        return ports_[node].stage == Stage::connecting && ports_[node].may_connect_soon;
     }
     void drop(std::size_t node, const detail::Fault& fault) override {
         NodePort& port = ports_[node];

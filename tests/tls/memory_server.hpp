@@ -14,7 +14,7 @@
 #include <string>
 #include <string_view>
 
-#include "redlock/detail/hiredis/system.hpp"
+#include "redlock/detail/transport/system.hpp"
 #include "support/certificates.hpp"
 #include "support/posix.hpp"
 

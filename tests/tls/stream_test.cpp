@@ -16,7 +16,7 @@
 #include <string_view>
 #include <utility>
 
-#include "redlock/detail/hiredis/tls_stream.hpp"
+#include "redlock/detail/transport/tls_stream.hpp"
 #include "redlock/tls.hpp"
 #include "support/certificates.hpp"
 #include "support/eventually.hpp"

@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 #include "unit/scripted_world.hpp"
 
 namespace redlock::test {

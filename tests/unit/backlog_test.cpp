@@ -376,7 +376,7 @@ TEST(PendingReleases, R20_a_release_that_a_loading_node_refused_is_repeated) {
 }
 
 // The key may exist even though the acquire was never answered.
-TEST(PendingReleases, R20_the_release_of_a_key_that_was_put_back_is_pending) {
+TEST(PendingReleases, R20_the_release_of_a_key_that_was_restored_is_pending) {
     World world{3};
     auto locks = connected_to(world);
     world.refuse(sick);

@@ -11,8 +11,8 @@
 #include <string_view>
 #include <utility>
 
-#include "redlock/detail/hiredis/discovery/answers.hpp"
 #include "redlock/detail/protocol/cluster_nodes.hpp"
+#include "redlock/detail/transport/discovery/answers.hpp"
 #include "redlock/redlock.hpp"
 
 namespace redlock::test {

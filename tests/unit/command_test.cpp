@@ -19,10 +19,10 @@ using test::Request;
 using test::words_of;
 
 const Token some_token = Token::parse("0123456789abcdef0123456789abcdef01234567");
-const Claim one_unfenced{{"orders/42"}, {}};
-const Claim fenced{{"orders/42"}, "redlock-fence"};
-const Claim two{{"a", "b"}, {}};
-const Claim two_fenced{{"a", "b"}, "redlock-fence"};
+const LockSpec one_unfenced{{"orders/42"}, {}};
+const LockSpec fenced{{"orders/42"}, "redlock-fence"};
+const LockSpec two{{"a", "b"}, {}};
+const LockSpec two_fenced{{"a", "b"}, "redlock-fence"};
 
 std::string name_of(const Script& script) { return std::string{sha1_of(script)}; }
 
@@ -76,7 +76,7 @@ TEST(Command, several_resources_are_taken_by_one_script) {
                        "{b}:redlock-fence", some_token.str(), "5000", "86400000", "7", "8"}));
 }
 
-TEST(Command, commit_extend_put_back_and_release) {
+TEST(Command, commit_extend_restore_and_release) {
     const std::vector<std::int64_t> fences{42};
     EXPECT_EQ(words_of(commit_command(fenced, some_token, 24h, fences).bytes()),
               (Request{"EVALSHA", name_of(commit_script), "2", "orders/42", "{orders/42}:redlock-fence",
@@ -86,8 +86,8 @@ TEST(Command, commit_extend_put_back_and_release) {
     EXPECT_EQ(words_of(hold_command(Command::Kind::extend, fenced, some_token, 9s, 24h, fences).bytes()),
               (Request{"EVALSHA", name_of(extend_script), "2", "orders/42", "{orders/42}:redlock-fence",
                        some_token.str(), "9000", "86400000", "42"}));
-    EXPECT_EQ(words_of(hold_command(Command::Kind::put_back, one_unfenced, some_token, 9s, 24h, {}).bytes()),
-              (Request{"EVALSHA", name_of(put_back_script), "1", "orders/42", some_token.str(), "9000"}));
+    EXPECT_EQ(words_of(hold_command(Command::Kind::restore, one_unfenced, some_token, 9s, 24h, {}).bytes()),
+              (Request{"EVALSHA", name_of(restore_script), "1", "orders/42", some_token.str(), "9000"}));
     EXPECT_EQ(words_of(release_command(fenced, some_token).bytes()),
               (Request{"EVALSHA", name_of(release_script), "1", "orders/42", some_token.str()}))
         << "a release must not touch the fencing counter";

@@ -166,7 +166,7 @@ TEST(Extend, R11_nodes_that_say_nothing_make_it_unknown_and_the_old_deadline_sta
     EXPECT_TRUE(lock->extend(20s)) << "the extension must succeed once a quorum is back";
 }
 
-TEST(Extend, R12_a_key_that_vanished_on_a_minority_is_put_back_with_our_token) {
+TEST(Extend, R12_a_key_that_vanished_on_a_minority_is_restored_with_our_token) {
     auto [world, locks, lock] = Holding{5};
     world.let_arrive();
     world.erase(0, "name");
@@ -180,7 +180,7 @@ TEST(Extend, R12_a_key_that_vanished_on_a_minority_is_put_back_with_our_token) {
 }
 
 // A bug in other libraries: refreshing silently reacquires an expired lock.
-TEST(Extend, R12_a_key_missing_on_a_quorum_is_a_loss_and_nothing_is_put_back) {
+TEST(Extend, R12_a_key_missing_on_a_quorum_is_a_loss_and_nothing_is_restored) {
     auto [world, locks, lock] = Holding{5};
     world.let_arrive();
     for (std::size_t i = 0; i < 3; ++i) world.erase(i, "name");
@@ -188,11 +188,11 @@ TEST(Extend, R12_a_key_missing_on_a_quorum_is_a_loss_and_nothing_is_put_back) {
     ASSERT_FALSE(extended);
     EXPECT_EQ(extended.error().code(), errc::lost);
     world.let_arrive();
-    EXPECT_TRUE(world.handed("put_back").empty());
+    EXPECT_TRUE(world.handed("restore").empty());
     EXPECT_EQ(world.count_holding("name"), 2U);
 }
 
-TEST(Extend, R12_a_node_put_back_does_not_count_in_that_round) {
+TEST(Extend, R12_a_node_restored_does_not_count_in_that_round) {
     auto [world, locks, lock] = Holding{5};
     world.let_arrive();
     world.erase(0, "name");
@@ -203,7 +203,7 @@ TEST(Extend, R12_a_node_put_back_does_not_count_in_that_round) {
     ASSERT_FALSE(extended);
     EXPECT_EQ(extended.error().code(), errc::unknown);
     EXPECT_EQ(lock->expires_at(), until);
-    EXPECT_TRUE(world.handed("put_back").empty());
+    EXPECT_TRUE(world.handed("restore").empty());
 }
 
 TEST(Extend, R12_another_clients_key_on_a_minority_is_left_alone) {

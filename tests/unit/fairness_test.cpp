@@ -220,9 +220,9 @@ TEST(Gaps, R40_a_gap_is_due_after_a_streak) {
 
 class SparedPermits : public testing::Test {
    public:
-    SparedPermits() { claim.permits = 3; }
+    SparedPermits() { spec.permits = 3; }
 
-    Claim claim{{"gpu"}};
+    LockSpec spec{{"gpu"}};
     Pools pools;
 };
 
@@ -241,30 +241,30 @@ TEST_F(SparedPermits, R74_are_exactly_those_of_the_last_head_starts) {
     };
     for (const auto& row : rows) {
         SCOPED_TRACE(&row - rows);
-        const Pools::Visit visit{pools, claim};
-        pools.spare(claim, row.before);
-        pools.spare(claim, row.after);
+        const Pools::Visit visit{pools, spec};
+        pools.spare(spec, row.before);
+        pools.spare(spec, row.after);
         std::vector<std::size_t> permits{0, 1, 2};
-        pools.drop_spared(claim, permits);
+        pools.drop_spared(spec, permits);
         EXPECT_EQ(permits, row.unspared);
-        EXPECT_EQ(pools.free_count(claim), row.free);
-        pools.note_vacancies(claim, {});
-        EXPECT_EQ(pools.free_count(claim), row.unspared.size());
+        EXPECT_EQ(pools.free_count(spec), row.free);
+        pools.note_vacancies(spec, {});
+        EXPECT_EQ(pools.free_count(spec), row.unspared.size());
     }
 }
 
 TEST_F(SparedPermits, R74_are_not_chosen_even_if_named_or_if_the_others_are_taken) {
-    const Pools::Visit visit{pools, claim};
-    pools.spare(claim, HeadStarts{reply({}, 0), reply(Rivals{}, 2)});
+    const Pools::Visit visit{pools, spec};
+    pools.spare(spec, HeadStarts{reply({}, 0), reply(Rivals{}, 2)});
     for (const double fraction : {0.5, 0.0, 0.99}) {
-        ASSERT_EQ(pools.choose(claim, 0, fraction).permit, 1U) << fraction;
-        pools.give_back(claim, 1, /*is_taken=*/true);
+        ASSERT_EQ(pools.choose(spec, 0, fraction).permit, 1U) << fraction;
+        pools.give_back(spec, 1, /*is_taken=*/true);
     }
 }
 
 TEST_F(SparedPermits, are_not_kept_for_a_pool_that_nobody_uses) {
-    pools.spare(claim, HeadStarts{reply(Rivals{}, 1)});
-    EXPECT_EQ(pools.free_count(claim), 3U);
+    pools.spare(spec, HeadStarts{reply(Rivals{}, 1)});
+    EXPECT_EQ(pools.free_count(spec), 3U);
 }
 
 }  // namespace

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 #include "unit/scripted_world.hpp"
 
 namespace redlock::test {
@@ -155,7 +155,7 @@ TEST(Fencing, an_extension_does_not_count_a_node_whose_counter_is_past_our_token
     EXPECT_EQ(extended.error().code(), errc::lost);
 }
 
-TEST(Fencing, a_node_put_back_gets_our_token_as_its_counter) {
+TEST(Fencing, a_node_restored_gets_our_token_as_its_counter) {
     World world{3};
     auto locks = fenced_locks(world);
     auto lock = locks.try_lock("name", 10s);

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 
 namespace redlock::test {
 
@@ -26,9 +26,9 @@ HandDriven::HandDriven(World& world, const Options& options)
     warm_up();
 }
 
-// Ends the renewals and chores that are in progress.
+// Ends the renewals and background tasks that are in progress.
 HandDriven::~HandDriven() {
-    if (locker_.renewer().tasks() == 0 && !engine_.has_chores()) return;
+    if (locker_.renewer().tasks() == 0 && !engine_.has_background_tasks()) return;
     engine_.drain(engine_.now());
     engine_.end_waits();
 }
@@ -51,11 +51,11 @@ HandDriven::StartedPtr<Result<HandDriven::LeasePtr>> HandDriven::start_lock(cons
 
 HandDriven::StartedPtr<Result<HandDriven::LeasePtr>> HandDriven::start_lock_all(
     const std::vector<std::string>& names, const LockOptions& how) {
-    auto claim = detail::make_ref<detail::Claim>();
-    claim->resources = names;
-    if (engine_.options().fencing) claim->fence_suffix = "redlock-fence";
-    if (engine_.options().notify) claim->queue_suffix = "redlock-queue";
-    return start(locker_.acquire(claim, how, nullptr));
+    auto spec = detail::make_ref<detail::LockSpec>();
+    spec->resources = names;
+    if (engine_.options().fencing) spec->fence_suffix = "redlock-fence";
+    if (engine_.options().notify) spec->queue_suffix = "redlock-queue";
+    return start(locker_.acquire(spec, how, nullptr));
 }
 
 HandDriven::LeasePtr HandDriven::lock(const std::string& name, const LockOptions& how) {

@@ -18,62 +18,63 @@ namespace redlock::test {
 namespace {
 
 using Keys = detail::KeyRecords;
-using Link = detail::Link;
+using ConnectionEpoch = detail::ConnectionEpoch;
 
 detail::TimePoint hour_and(Nanoseconds more) { return detail::TimePoint{} + 1h + more; }
 
 TEST(KeyRecords, are_empty_before_anything_is_sent) {
     Keys keys{2};
-    EXPECT_FALSE(keys.release_needed_until(0, Link{}, hour_and(0s)));
-    EXPECT_FALSE(keys.may_yet_run(0, Link{}));
+    EXPECT_FALSE(keys.release_needed_until(0, ConnectionEpoch{}, hour_and(0s)));
+    EXPECT_FALSE(keys.may_yet_run(0, ConnectionEpoch{}));
 }
 
 TEST(KeyRecords, R34_last_one_ttl_from_the_answer_however_late_it_comes) {
     Keys keys{2};
-    const Link link{1, hour_and(0s)};
-    keys.on_sent(0, link, 10s);
-    EXPECT_TRUE(keys.may_yet_run(0, link));
-    EXPECT_EQ(keys.release_needed_until(0, link, hour_and(5s)), hour_and(15s))
+    const ConnectionEpoch connection{1, hour_and(0s)};
+    keys.on_sent(0, connection, 10s);
+    EXPECT_TRUE(keys.may_yet_run(0, connection));
+    EXPECT_EQ(keys.release_needed_until(0, connection, hour_and(5s)), hour_and(15s))
         << "the request may have run just now";
     keys.on_answered(0, hour_and(60s) + 10s);
-    EXPECT_FALSE(keys.may_yet_run(0, link));
-    EXPECT_EQ(keys.release_needed_until(0, link, hour_and(60s)), hour_and(70s));
-    EXPECT_FALSE(keys.release_needed_until(0, link, hour_and(70s)))
+    EXPECT_FALSE(keys.may_yet_run(0, connection));
+    EXPECT_EQ(keys.release_needed_until(0, connection, hour_and(60s)), hour_and(70s));
+    EXPECT_FALSE(keys.release_needed_until(0, connection, hour_and(70s)))
         << "the key has expired, so no release is needed";
-    EXPECT_FALSE(keys.release_needed_until(1, link, hour_and(60s))) << "each node has a record of its own";
+    EXPECT_FALSE(keys.release_needed_until(1, connection, hour_and(60s)))
+        << "each node has a record of its own";
 }
 
 TEST(KeyRecords, R34_an_answer_that_set_no_key_leaves_the_record_unchanged) {
     Keys keys{1};
-    const Link link{1, hour_and(0s)};
-    keys.on_sent(0, link, 10s);
+    const ConnectionEpoch connection{1, hour_and(0s)};
+    keys.on_sent(0, connection, 10s);
     keys.on_answered(0, std::nullopt);
-    EXPECT_FALSE(keys.release_needed_until(0, link, hour_and(1s)));
-    keys.on_sent(0, link, 10s);
+    EXPECT_FALSE(keys.release_needed_until(0, connection, hour_and(1s)));
+    keys.on_sent(0, connection, 10s);
     keys.on_answered(0, hour_and(11s));
-    keys.on_sent(0, link, 20s);
+    keys.on_sent(0, connection, 20s);
     keys.on_answered(0, std::nullopt);
-    EXPECT_EQ(keys.release_needed_until(0, link, hour_and(2s)), hour_and(11s));
+    EXPECT_EQ(keys.release_needed_until(0, connection, hour_and(2s)), hour_and(11s));
 }
 
 TEST(KeyRecords, R34_a_shorter_ttl_does_not_shorten_the_record_of_a_longer_one) {
     Keys keys{1};
-    const Link link{1, hour_and(0s)};
-    keys.on_sent(0, link, 10s);
-    keys.on_sent(0, link, 1s);
+    const ConnectionEpoch connection{1, hour_and(0s)};
+    keys.on_sent(0, connection, 10s);
+    keys.on_sent(0, connection, 1s);
     keys.on_answered(0, hour_and(10s));
-    EXPECT_EQ(keys.release_needed_until(0, link, hour_and(1s)), hour_and(11s))
+    EXPECT_EQ(keys.release_needed_until(0, connection, hour_and(1s)), hour_and(11s))
         << "the longest ttl of the unanswered requests must count";
     keys.on_answered(0, hour_and(2s));
-    EXPECT_EQ(keys.release_needed_until(0, link, hour_and(1s)), hour_and(10s));
+    EXPECT_EQ(keys.release_needed_until(0, connection, hour_and(1s)), hour_and(10s));
 }
 
 TEST(KeyRecords, R34_a_request_on_a_lost_connection_may_run_until_the_next_connection_is_up) {
     Keys keys{1};
-    const Link old{1, hour_and(0s)};
+    const ConnectionEpoch old{1, hour_and(0s)};
     keys.on_sent(0, old, 10s);
     EXPECT_TRUE(keys.may_yet_run(0, old)) << "the request may still run until a new connection is up";
-    const Link next{2, hour_and(100s)};
+    const ConnectionEpoch next{2, hour_and(100s)};
     EXPECT_FALSE(keys.may_yet_run(0, next)) << "the new connection has ended the old one";
     EXPECT_EQ(keys.release_needed_until(0, next, hour_and(105s)), hour_and(110s))
         << "the request may have run just before the new connection came up";
@@ -82,13 +83,13 @@ TEST(KeyRecords, R34_a_request_on_a_lost_connection_may_run_until_the_next_conne
 
 TEST(KeyRecords, R34_a_confirmed_release_ends_the_record) {
     Keys keys{1};
-    const Link link{1, hour_and(0s)};
-    keys.on_sent(0, link, 10s);
+    const ConnectionEpoch connection{1, hour_and(0s)};
+    keys.on_sent(0, connection, 10s);
     keys.on_answered(0, hour_and(10s));
-    keys.on_released(0, link);
-    EXPECT_FALSE(keys.release_needed_until(0, link, hour_and(1s)));
-    keys.on_sent(0, link, 10s);
-    const Link next{2, hour_and(5s)};
+    keys.on_released(0, connection);
+    EXPECT_FALSE(keys.release_needed_until(0, connection, hour_and(1s)));
+    keys.on_sent(0, connection, 10s);
+    const ConnectionEpoch next{2, hour_and(5s)};
     keys.on_released(0, next);
     EXPECT_FALSE(keys.release_needed_until(0, next, hour_and(6s)))
         << "a request sent before the release cannot run after it";
@@ -97,12 +98,12 @@ TEST(KeyRecords, R34_a_confirmed_release_ends_the_record) {
 // One of this machine's clocks may be slewed to run fast while the node's clock is not.
 TEST(KeyRecords, R34_are_gone_when_the_ttl_is_over_by_both_clocks) {
     detail::KeyRecords keys{1};
-    const detail::Link link{1, {100s, 50s}};
-    keys.on_sent(0, link, 10s);
+    const detail::ConnectionEpoch connection{1, {100s, 50s}};
+    keys.on_sent(0, connection, 10s);
     keys.on_answered(0, LeaseClock::time_point{110s, 60s});
-    EXPECT_TRUE(keys.release_needed_until(0, link, {110s, 59s}));
-    EXPECT_TRUE(keys.release_needed_until(0, link, {109s, 60s}));
-    EXPECT_FALSE(keys.release_needed_until(0, link, {110s, 60s}));
+    EXPECT_TRUE(keys.release_needed_until(0, connection, {110s, 59s}));
+    EXPECT_TRUE(keys.release_needed_until(0, connection, {109s, 60s}));
+    EXPECT_FALSE(keys.release_needed_until(0, connection, {110s, 60s}));
 }
 
 // ---- pending releases -------------------------------------------------------------------------------------
@@ -110,9 +111,9 @@ TEST(KeyRecords, R34_are_gone_when_the_ttl_is_over_by_both_clocks) {
 using Owed = detail::PendingReleases;
 
 detail::Ref<detail::Round> release_of(detail::Ref<Keys> keys, std::size_t name_size = 4) {
-    detail::Claim claim;
-    claim.resources = {std::string(name_size, 'x')};
-    auto round = detail::make_ref<detail::Round>(detail::release_command(claim, Token::parse("t")), 1U,
+    detail::LockSpec spec;
+    spec.resources = {std::string(name_size, 'x')};
+    auto round = detail::make_ref<detail::Round>(detail::release_command(spec, Token::parse("t")), 1U,
                                                  hour_and(0s), hour_and(0s));
     round->keys = std::move(keys);
     return round;
@@ -120,14 +121,14 @@ detail::Ref<detail::Round> release_of(detail::Ref<Keys> keys, std::size_t name_s
 
 TEST(PendingReleases, R34_are_urgent_until_the_keys_are_gone_and_then_forgotten) {
     Owed owed;
-    const Link link{1, hour_and(0s)};
+    const ConnectionEpoch connection{1, hour_and(0s)};
     auto keys = detail::make_ref<Keys>(1U);
     owed.add(release_of(keys), hour_and(10s));
     EXPECT_TRUE(owed.are_urgent());
     EXPECT_EQ(owed.next_due(), hour_and(10s));
-    owed.expire(0, link, hour_and(9s));
+    owed.expire(0, connection, hour_and(9s));
     EXPECT_EQ(owed.load().count, 1U);
-    owed.expire(0, link, hour_and(10s));
+    owed.expire(0, connection, hour_and(10s));
     EXPECT_TRUE(owed.empty());
     EXPECT_FALSE(owed.next_due());
 }
@@ -135,31 +136,31 @@ TEST(PendingReleases, R34_are_urgent_until_the_keys_are_gone_and_then_forgotten)
 TEST(PendingReleases, R34_are_urgent_until_the_keys_are_gone_by_both_clocks) {
     using Point = LeaseClock::time_point;
     detail::PendingReleases owed;
-    const detail::Link link{1, {100s, 50s}};
+    const detail::ConnectionEpoch connection{1, {100s, 50s}};
     const Point end{110s, 60s};
     owed.add(detail::make_ref<detail::Round>(
-                 detail::release_command(detail::Claim{std::vector<std::string>{"x"}}, Token::parse("t")), 1U,
-                 link.since, link.since),
+                 detail::release_command(detail::LockSpec{std::vector<std::string>{"x"}}, Token::parse("t")),
+                 1U, connection.since, connection.since),
              end);
-    owed.expire(0, link, {110s, 58s});
+    owed.expire(0, connection, {110s, 58s});
     ASSERT_TRUE(owed.are_urgent());
     EXPECT_EQ(owed.next_due(), (Point{112s, 60s}))
         << "the next check must be when both clocks may have reached the end";
-    owed.expire(0, link, {111s, 60s});
+    owed.expire(0, connection, {111s, 60s});
     EXPECT_TRUE(owed.empty());
 }
 
 TEST(PendingReleases, R34_are_urgent_for_longer_if_the_acquire_ran_late) {
     Owed owed;
-    const Link link{1, hour_and(0s)};
+    const ConnectionEpoch connection{1, hour_and(0s)};
     auto keys = detail::make_ref<Keys>(1U);
-    keys->on_sent(0, link, 10s);
+    keys->on_sent(0, connection, 10s);
     owed.add(release_of(keys), hour_and(10s));
     keys->on_answered(0, hour_and(19s));
-    owed.expire(0, link, hour_and(10s));
+    owed.expire(0, connection, hour_and(10s));
     ASSERT_TRUE(owed.are_urgent());
     EXPECT_EQ(owed.next_due(), hour_and(19s));
-    owed.expire(0, link, hour_and(19s));
+    owed.expire(0, connection, hour_and(19s));
     EXPECT_TRUE(owed.empty());
 }
 
@@ -190,16 +191,16 @@ TEST(PendingReleases, R20_a_release_that_is_always_refused_does_not_block_the_ot
 // A node is gone permanently and still has pending releases.
 TEST(PendingReleases, R34_are_kept_without_reconnecting_if_the_acquire_may_still_run) {
     Owed owed;
-    const Link link{1, hour_and(0s)};
+    const ConnectionEpoch connection{1, hour_and(0s)};
     auto keys = detail::make_ref<Keys>(1U);
-    keys->on_sent(0, link, 10s);
+    keys->on_sent(0, connection, 10s);
     owed.add(release_of(keys), hour_and(10s));
-    owed.expire(0, link, hour_and(10s));
+    owed.expire(0, connection, hour_and(10s));
     EXPECT_FALSE(owed.are_urgent());
     EXPECT_FALSE(owed.next_due()) << "no timer must be set either";
     ASSERT_EQ(owed.load().count, 1U);
     // The acquire may have run just before the next connection came up.
-    owed.on_link(0, Link{2, hour_and(60s)}, hour_and(61s));
+    owed.on_new_connection(0, ConnectionEpoch{2, hour_and(60s)}, hour_and(61s));
     EXPECT_TRUE(owed.are_urgent());
     EXPECT_EQ(owed.next_due(), hour_and(70s));
     EXPECT_EQ(owed.pop_random()->keys, keys);

@@ -56,9 +56,9 @@ ChangeStart begin_in_queue(Lease& lease, Extension& extension, Nanoseconds since
 detail::GrantPtr any_grant() { return detail::make_ref<detail::Grant>(Token::parse("token"), 3U); }
 
 std::unique_ptr<Lease> lease_until(Nanoseconds end) {
-    auto claim = detail::make_ref<detail::Claim>();
-    claim->resources = {"name"};
-    return std::make_unique<Lease>(std::move(claim), any_grant(), detail::Origin::granted, at(0s), at(end));
+    auto spec = detail::make_ref<detail::LockSpec>();
+    spec->resources = {"name"};
+    return std::make_unique<Lease>(std::move(spec), any_grant(), detail::Origin::granted, at(0s), at(end));
 }
 
 TEST(Lease, is_held_until_its_validity_ends) {
@@ -214,7 +214,7 @@ TEST(Lease, R13_after_a_release_has_begun_nothing_extends) {
     auto later = extension_by(20s, 7s);
     EXPECT_EQ(begin(*lease, later, 7s), ChangeStart::over);
     EXPECT_LE(lease->remaining(at(7s)), 0ns);
-    EXPECT_FALSE(lease->may_put_back(at(7s)));
+    EXPECT_FALSE(lease->may_restore(at(7s)));
 }
 
 TEST(Lease, only_the_first_release_sees_it_held) {
@@ -261,10 +261,10 @@ TEST(Lease, a_callback_of_lost_may_look_at_the_lease) {
 // simulator.
 TEST(Lease, R33_a_renewal_is_skipped_unless_it_gains_time_on_both_clocks) {
     using Point = LeaseClock::time_point;
-    auto claim = detail::make_ref<detail::Claim>();
-    claim->resources = {"name"};
+    auto spec = detail::make_ref<detail::LockSpec>();
+    spec->resources = {"name"};
     const Point acquired{1h, 1h};
-    Lease lease{std::move(claim), any_grant(), detail::Origin::granted, acquired, acquired + 10s};
+    Lease lease{std::move(spec), any_grant(), detail::Origin::granted, acquired, acquired + 10s};
     lease.renewal = {10s, acquired + 12s};
     const Point even{1h + 1s, 1h + 1s};
     EXPECT_TRUE(lease.renewal_ttl(even, without_drift()));
@@ -278,7 +278,7 @@ TEST(Lease, R27_an_extension_without_an_answer_prolongs_no_reading_of_the_clock)
     using Moment = detail::TimePoint;
     static_assert(!std::totally_ordered<Moment> && std::totally_ordered<Point>);
     const Point acquired{1h, 1h};
-    Lease lease{detail::make_ref<detail::Claim>(), any_grant(), detail::Origin::granted, acquired,
+    Lease lease{detail::make_ref<detail::LockSpec>(), any_grant(), detail::Origin::granted, acquired,
                 acquired + 10s};
     const Point slowed{1h + 4600ms, 1h + 5s};
     detail::Extension extension{5250ms, slowed, {slowed + 1s}};

@@ -76,15 +76,15 @@ TEST(LocalQueue, R48_the_waiter_behind_one_that_joins_takes_its_turn) {
         locker.engine().transport().connect(i);
     }
     locker.engine().take_turn();
-    const auto claim = make_ref<Claim>(std::vector<std::string>{"name"});
-    claim->modes = "1";
+    const auto spec = make_ref<LockSpec>(std::vector<std::string>{"name"});
+    spec->modes = "1";
     const TimePoint now = locker.now();
     const LockOptions brief{.ttl = 10s};
     const LockOptions longer{.ttl = 1h};
     const TimeBudget budget{now, 1min, 50ms};
-    Waiter leaving{claim, brief, budget, 0, nullptr};
-    Waiter joining{claim, brief, budget, 0, nullptr};
-    Waiter behind{claim, longer, budget, 0, nullptr};
+    Waiter leaving{spec, brief, budget, 0, nullptr};
+    Waiter joining{spec, brief, budget, 0, nullptr};
+    Waiter behind{spec, longer, budget, 0, nullptr};
     for (auto* waiter : {&leaving, &joining, &behind}) {
         static_cast<void>(locker.queues().join(*waiter));
         static_cast<void>(locker.queues().advance_or_suspend(*waiter, false));
@@ -96,7 +96,7 @@ TEST(LocalQueue, R48_the_waiter_behind_one_that_joins_takes_its_turn) {
     grant->granted_at = now;
     grant->granted_until = now + 9s;
     grant->is_joinable = true;
-    const auto lease = make_ref<redlock::detail::Lease>(claim, grant);
+    const auto lease = make_ref<redlock::detail::Lease>(spec, grant);
     locker.queues().open_group(lease);
     EXPECT_TRUE(locker.queues().leave(joining));
     EXPECT_TRUE(behind.wakeup().suspended->was_resumed);
@@ -109,25 +109,25 @@ TEST(LocalQueue, R47_an_older_writer_that_returns_from_decide_gets_the_front_bac
     HandDriven::Locker locker{std::make_unique<ScriptedTransport>(world), clock_of(world.clock), Options{}};
     LocalQueues& queues = locker.queues();
     const std::vector<std::string> names{"name"};
-    const auto reads = make_ref<Claim>(names, "", "redlock-queue");
+    const auto reads = make_ref<LockSpec>(names, "", "redlock-queue");
     reads->modes = "1";
     const LockOptions how;
     const TimeBudget budget{locker.now(), 1min, 50ms};
-    Waiter writer{make_ref<Claim>(names, "", "redlock-queue"), how, budget, 0, nullptr};
+    Waiter writer{make_ref<LockSpec>(names, "", "redlock-queue"), how, budget, 0, nullptr};
     Waiter reader{reads, how, budget, 1, nullptr};
     EXPECT_FALSE(queues.join(writer));
     queues.begin_deciding(writer);
     EXPECT_FALSE(queues.join(reader));
-    queues.rest(reader);
+    queues.set_idle(reader);
     HandDriven::Started<Verdict> pause{queues.pause(reader, locker.now() + 1s)};
     pause.task.start(pause);
-    EXPECT_FALSE(queues.step_back(reader)) << "a writer that decides is in nobody's way";
+    EXPECT_FALSE(queues.return_to_line(reader)) << "a writer that decides is in nobody's way";
 
-    EXPECT_TRUE(queues.step_back(writer));
+    EXPECT_TRUE(queues.return_to_line(writer));
     const SuspendedPtr in_line = queues.advance_or_suspend(writer, false);
     locker.engine().take_turn();
     EXPECT_TRUE(pause.is_done) << "the reader must wake";
-    EXPECT_TRUE(queues.step_back(reader));
+    EXPECT_TRUE(queues.return_to_line(reader));
     EXPECT_TRUE(in_line && in_line->was_resumed);
     EXPECT_TRUE(queues.advance_or_suspend(reader, false));
     EXPECT_FALSE(queues.advance_or_suspend(writer, false));

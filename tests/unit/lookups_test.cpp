@@ -8,7 +8,7 @@
 #include <cstddef>
 #include <string>
 
-#include "redlock/detail/hiredis/resolver.hpp"
+#include "redlock/detail/transport/resolver.hpp"
 #include "support/eventually.hpp"
 
 namespace redlock::test {

@@ -14,8 +14,8 @@
 namespace redlock::detail {
 namespace {
 
-Command release_of_ours(const Claim& claim = {{"orders/42"}, {}}) {
-    return release_command(claim, Token::parse("ours"));
+Command release_of_ours(const LockSpec& spec = {{"orders/42"}, {}}) {
+    return release_command(spec, Token::parse("ours"));
 }
 
 void connect_native(NativeRelease& native, const char* run_id,

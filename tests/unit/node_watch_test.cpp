@@ -81,11 +81,11 @@ TEST_F(WatchedNodes, R64_a_younger_key_does_not_hide_a_flush) {
     EXPECT_EQ(world.count_holding("old"), 3U);
 }
 
-TEST_F(WatchedNodes, R64_a_restart_is_suspected_although_the_witness_has_survived_it) {
-    const auto witness = hold_renewed(client, "old");
+TEST_F(WatchedNodes, R64_a_restart_is_suspected_although_the_canary_has_survived_it) {
+    const auto canary = hold_renewed(client, "old");
     hold_renewed(client, "young");
     world.restart_empty(2);
-    world.put(2, "old", witness->grant->token.str(), 10min);
+    world.put(2, "old", canary->grant->token.str(), 10min);
     client.pass(1500ms);
     EXPECT_EQ(world.count_holding("young"), 3U);
 }
@@ -125,7 +125,7 @@ TEST_F(WatchedNodes, R64_a_new_connection_to_the_same_server_starts_nothing) {
     client.pass(3s);
     EXPECT_TRUE(world[2]->is_connected);
     EXPECT_TRUE(world.handed("extend").empty());
-    EXPECT_TRUE(world.handed("put_back").empty());
+    EXPECT_TRUE(world.handed("restore").empty());
 }
 
 TEST_F(WatchedNodes, R64_questions_do_not_pile_up_for_a_node_that_hangs) {
@@ -165,7 +165,7 @@ TEST_F(WatchedNodes, R64_repairs_back_off_for_a_node_that_fails_every_other_ques
     client.pass(25s);
     world.forget_handed();
     client.pass(20s);
-    EXPECT_FALSE(world.handed("put_back").empty());
+    EXPECT_FALSE(world.handed("restore").empty());
     EXPECT_LE(world.handed_to(0, "extend").size(), 12U);
 }
 
@@ -179,22 +179,22 @@ TEST_F(WatchedNodes, R64_a_node_that_has_been_flaky_for_long_is_repaired_once_it
     EXPECT_EQ(world.count_holding("name"), 3U);
 }
 
-TEST_F(WatchedNodes, R65_a_lock_that_a_quorum_has_forgotten_is_lost_and_not_put_back) {
+TEST_F(WatchedNodes, R65_a_lock_that_a_quorum_has_forgotten_is_lost_and_not_restored) {
     const auto lost = hold_renewed(client, "name")->lost_token();
     client.pass(100ms);
     for (const std::size_t node : {0U, 1U}) world.erase(node, "name");
     client.pass(1300ms);
     EXPECT_TRUE(lost.stop_requested());
-    EXPECT_TRUE(world.handed("put_back").empty());
+    EXPECT_TRUE(world.handed("restore").empty());
 }
 
 TEST_F(WatchedNodes, R65_a_repair_that_fails_is_retried_with_back_off_and_gains_no_time) {
     const auto lease = hold_renewed(client, "name");
     const auto until = lease->valid_until();
     world.erase(2, "name");
-    refuse_requests(2, "put_back");
+    refuse_requests(2, "restore");
     client.pass(4s);
-    EXPECT_LE(world.handed("put_back").size(), 6U);
+    EXPECT_LE(world.handed("restore").size(), 6U);
     world[2]->says = nullptr;
     client.pass(4s);
     EXPECT_EQ(world.count_holding("name"), 3U);
@@ -212,7 +212,7 @@ TEST_F(WatchedNodes, R65_a_node_that_has_missed_a_long_extension_gets_it_later) 
     EXPECT_EQ(world.count_holding("name"), 3U);
 }
 
-// The client knows of the missing key, so the watch has no witness left to miss.
+// The client knows of the missing key, so the watch has no canary left to miss.
 TEST_F(WatchedNodes, R65_a_no_to_an_extension_that_fails_starts_a_repair_too) {
     const auto lease = hold_renewed(client, "name");
     client.pass(100ms);

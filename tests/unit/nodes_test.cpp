@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 #include "unit/hand_driven.hpp"
 
 namespace redlock::test {
@@ -279,9 +279,9 @@ TEST(Quarantine, R19_calls_that_fail_at_once_still_read_the_replies_of_other_nod
     // After a long pause, a call reads before it starts. After a short one, it reads when it ends.
     for (const Nanoseconds pause : {Nanoseconds{10ms}, Nanoseconds{100us}}) {
         for (int i = 0; i < 100; ++i) {
-            auto claim = detail::make_ref<detail::Claim>();
-            claim->resources = {"name"};
-            const auto lock = locker.engine().run(locker.acquire(claim, {.ttl = 10s}, nullptr));
+            auto spec = detail::make_ref<detail::LockSpec>();
+            spec->resources = {"name"};
+            const auto lock = locker.engine().run(locker.acquire(spec, {.ttl = 10s}, nullptr));
             ASSERT_FALSE(lock);
             ASSERT_NE(lock.error().nodes()[0].vote, Vote::timeout) << i << ": " << lock.error().message();
             world.clock.advance(pause);

@@ -41,10 +41,10 @@ TEST(Notices, R47_leading_zeros_say_what_a_waiter_is) {
                 {2, "10", "c 007", "c 007"},
                 {2, "11", "c 07", "c 007"}};
     for (const auto& row : rows) {
-        Claim claim{std::vector<std::string>(row.resources)};
-        claim.modes = row.modes;
-        EXPECT_EQ(waiter_name("c", claim, 7, false), row.name) << &row - rows;
-        EXPECT_EQ(waiter_name("c", claim, 7, true), row.alone) << &row - rows;
+        LockSpec spec{std::vector<std::string>(row.resources)};
+        spec.modes = row.modes;
+        EXPECT_EQ(waiter_name("c", spec, 7, false), row.name) << &row - rows;
+        EXPECT_EQ(waiter_name("c", spec, 7, true), row.alone) << &row - rows;
     }
 }
 

@@ -175,14 +175,14 @@ TEST_F(Passing, R38_does_not_pass_on_a_lease_that_was_handed_over) {
 TEST_F(Passing, R46_does_not_pass_on_a_lease_that_was_shared) {
     const Options options = with_numbers();
     const auto now = world.clock.point();
-    const LeasePtr lease = held->pass_on(held->claim, 10s, now, options);
+    const LeasePtr lease = held->pass_on(held->spec, 10s, now, options);
     ASSERT_TRUE(lease && lease->passes_left > 0);
     ASSERT_EQ(lease->begin_change({now + 1s}, now), detail::ChangeStart::begun);
-    ASSERT_TRUE(lease->begin_share(detail::make_ref<detail::AsReader>(*lease->claim), now));
+    ASSERT_TRUE(lease->begin_share(detail::make_ref<detail::AsReader>(*lease->spec), now));
     ASSERT_TRUE(lease->confirm_share(lease->grant->fences, now));
     lease->end_change(/*resumes_next=*/true);
     ASSERT_FALSE(lease->changes().next());
-    EXPECT_FALSE(lease->pass_on(lease->claim, 10s, now, options));
+    EXPECT_FALSE(lease->pass_on(lease->spec, 10s, now, options));
 }
 
 TEST_F(Passing, R38_skips_a_waiter_that_has_given_up) {

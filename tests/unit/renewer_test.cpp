@@ -115,7 +115,7 @@ TEST(Renewer, R48_a_holder_near_its_limit_does_not_drain_the_validity_of_another
     World world{3};
     HandDriven client{world};
     const auto limited = client.lock("name", {.ttl = 3s});
-    const auto other = detail::make_ref<detail::Lease>(limited->claim, limited->grant, detail::Origin::joined,
+    const auto other = detail::make_ref<detail::Lease>(limited->spec, limited->grant, detail::Origin::joined,
                                                        world.clock.point(), limited->valid_until());
     limited->renewal = {3s, limited->acquired_at + 3100ms};
     other->renewal = {3s, other->acquired_at + 1h};

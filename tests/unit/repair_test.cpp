@@ -101,7 +101,7 @@ TEST_F(Repair, R52_a_healthy_lock_sends_only_its_renewals) {
     EXPECT_TRUE(lease->hands_over_fences());
 }
 
-// The key is ours again on a node where a later holder has completed, as after a put-back that ran late.
+// The key is ours again on a node where a later holder has completed, as after a restore that ran late.
 TEST_F(Repair, R52_a_raise_does_not_pass_over_a_later_holder) {
     acquire();
     lose_to_rival(2);
@@ -139,7 +139,7 @@ TEST_F(Repair, R52_the_margin_outruns_a_rival_that_proposes_its_clock) {
     };
     ASSERT_TRUE(extend());
     EXPECT_EQ(world.count_holding("name"), 3U);
-    EXPECT_LE(world.handed("put_back").size(), 4U);
+    EXPECT_LE(world.handed("restore").size(), 4U);
 }
 
 TEST_F(Repair, R52_a_counter_without_room_is_left_alone) {
@@ -172,7 +172,7 @@ TEST_F(Repair, R12_a_renewed_lock_leaves_its_bare_quorum_long_before_the_first_r
     EXPECT_EQ(world.get(2, "name"), lease->grant->token.str());
 }
 
-TEST_F(Repair, R12_the_put_back_is_repeated_while_attempts_of_rivals_come_and_go) {
+TEST_F(Repair, R12_the_restore_is_repeated_while_attempts_of_rivals_come_and_go) {
     acquire();
     int attempts = 0;
     world[2]->says = [&](const Request& /*any*/) -> ReplyOrNone {
@@ -218,12 +218,12 @@ TEST_F(Repair, R12_a_key_that_a_rival_has_left_behind_costs_few_requests) {
     acquire();
     world.put(2, "name", "of a client that crashed");
     ASSERT_TRUE(extend());
-    EXPECT_LE(world.handed("put_back").size(), 8U);
+    EXPECT_LE(world.handed("restore").size(), 8U);
     EXPECT_EQ(world.get(2, "name"), "of a client that crashed");
     EXPECT_TRUE(client.is_settled());
 }
 
-TEST_F(Repair, R12_a_put_back_prolongs_a_key_that_has_missed_the_extension) {
+TEST_F(Repair, R12_a_restore_prolongs_a_key_that_has_missed_the_extension) {
     acquire();
     client.pass(9s);
     world[2]->says = [](const Request& request) -> ReplyOrNone {

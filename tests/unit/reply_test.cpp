@@ -21,19 +21,19 @@ const Reply nil{};
 
 const std::string token_text = "0123456789abcdef0123456789abcdef01234567";
 const std::string waiter_name = "redlock:fedcba9876543210fedcba9876543210fedcba98 17";
-const Claim known_claim{{"orders/42", "invoices"}, "f", "q"};
+const LockSpec known_claim{{"orders/42", "invoices"}, "f", "q"};
 
 std::vector<Command> all_commands() {
     using namespace std::chrono_literals;
     const Token ours = Token::parse(token_text);
     const std::vector<std::int64_t> fences{1'750'000'000'000'001, 1'750'000'000'000'002};
-    const Claim one{{"orders/42"}, {}, {}};
+    const LockSpec one{{"orders/42"}, {}, {}};
     return {acquire_command(one, ours, 10s),
             acquire_command(known_claim, ours, 10s, {24h, fences}),
             adopt_command(known_claim, ours, 24h, fences),
             commit_command(known_claim, ours, 24h, fences, true),
             hold_command(Kind::extend, known_claim, ours, 10s, 24h, fences, true),
-            hold_command(Kind::put_back, known_claim, ours, 10s, 24h, fences),
+            hold_command(Kind::restore, known_claim, ours, 10s, 24h, fences),
             release_command(known_claim, ours),
             enlist_command(known_claim, waiter_name, 1'750'000'000'000'000, 10s),
             enlist_command(known_claim, waiter_name, 1'750'000'000'000'000, 10s,
@@ -42,8 +42,8 @@ std::vector<Command> all_commands() {
             peek_command(known_claim)};
 }
 
-constexpr Kind all_kinds[] = {Kind::acquire, Kind::commit, Kind::extend, Kind::put_back, Kind::release};
-constexpr Kind script_kinds[] = {Kind::commit, Kind::extend, Kind::put_back, Kind::release};
+constexpr Kind all_kinds[] = {Kind::acquire, Kind::commit, Kind::extend, Kind::restore, Kind::release};
+constexpr Kind script_kinds[] = {Kind::commit, Kind::extend, Kind::restore, Kind::release};
 
 TEST(Vote, of_the_plain_set) {
     EXPECT_EQ(read_reply(Kind::acquire, text("OK")).vote, Vote::granted);
@@ -195,7 +195,7 @@ TEST(Vote, numbers_and_flags_of_a_request_are_no_secrets) {
 // Adopted tokens may come from other Redlock clients and have other formats.
 TEST(Vote, a_numeric_token_is_still_a_secret) {
     using namespace std::chrono_literals;
-    const Claim one{{"name"}, "f", {}};
+    const LockSpec one{{"name"}, "f", {}};
     const std::vector<std::int64_t> fences{1};
     const Command command = commit_command(one, Token::parse("12345678"), 24h, fences);
     EXPECT_EQ(read_reply(command, error("ERR 12345678 is wrong")).text, "ERR *** is wrong");

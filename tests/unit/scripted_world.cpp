@@ -34,7 +34,7 @@ std::string kind_of(const Request& request) {
         {&detail::adopt_script, "adopt"},
         {&detail::commit_script, "commit"},
         {&detail::extend_script, "extend"},
-        {&detail::put_back_script, "put_back"},
+        {&detail::restore_script, "restore"},
         {&detail::release_script, "release"},
         {&detail::enlist_script, "enlist"},
         {&detail::delist_script, "delist"},
@@ -238,7 +238,7 @@ detail::Sent World::send(std::size_t i, std::string_view bytes) {
     return detail::Sent::accepted;
 }
 
-bool World::is_promising(std::size_t i) const {
+bool World::may_connect_soon(std::size_t i) const {
     const std::lock_guard lock{mutex_};
     return nodes_.at(i).is_connecting && !nodes_.at(i).is_troubled;
 }

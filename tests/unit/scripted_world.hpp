@@ -213,7 +213,7 @@ class World {
 
     detail::Sent send(std::size_t i, std::string_view bytes);
 
-    [[nodiscard]] bool is_promising(std::size_t i) const;
+    [[nodiscard]] bool may_connect_soon(std::size_t i) const;
     [[nodiscard]] detail::Fault fault(std::size_t i) const;
     void keep_trying(std::size_t i, bool is_wanted);
     void drop(std::size_t i, const detail::Fault& fault);
@@ -256,7 +256,9 @@ class ScriptedTransport : public detail::TransportBase {
     [[nodiscard]] std::string_view endpoint(std::size_t node) const override { return names_[node]; }
     detail::Sent send(std::size_t node, std::string_view bytes) override { return world_.send(node, bytes); }
     detail::Sent connect(std::size_t node) override { return world_.connect(node); }
-    [[nodiscard]] bool is_promising(std::size_t node) const override { return world_.is_promising(node); }
+    [[nodiscard]] bool may_connect_soon(std::size_t node) const override {
+        return world_.may_connect_soon(node);
+    }
     void drop(std::size_t node, const detail::Fault& fault) override { world_.drop(node, fault); }
     void keep_trying(std::size_t node, bool is_wanted) override { world_.keep_trying(node, is_wanted); }
     void limit_silence(std::size_t node, Nanoseconds longest) override {

@@ -26,7 +26,7 @@ class BaselessTransport {
     [[nodiscard]] std::string_view endpoint(std::size_t node) const { return inner_.endpoint(node); }
     detail::Sent send(std::size_t node, std::string_view bytes) { return inner_.send(node, bytes); }
     detail::Sent connect(std::size_t node) { return inner_.connect(node); }
-    [[nodiscard]] bool is_promising(std::size_t node) const { return inner_.is_promising(node); }
+    [[nodiscard]] bool may_connect_soon(std::size_t node) const { return inner_.may_connect_soon(node); }
     void drop(std::size_t node, const detail::Fault& fault) { inner_.drop(node, fault); }
     void keep_trying(std::size_t node, bool is_wanted) { inner_.keep_trying(node, is_wanted); }
     [[nodiscard]] detail::Fault fault(std::size_t node) const { return inner_.fault(node); }

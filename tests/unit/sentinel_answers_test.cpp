@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-#include "redlock/detail/hiredis/discovery/answers.hpp"
+#include "redlock/detail/transport/discovery/answers.hpp"
 
 namespace redlock::test {
 namespace {

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <utility>
 
-#include "redlock/detail/hiredis/stream.hpp"
+#include "redlock/detail/transport/stream.hpp"
 
 namespace redlock::detail {
 namespace {

@@ -42,7 +42,7 @@ struct WindowOfWork : testing::Test {
         return admit();
     }
 
-    detail::Window window{detail::BacklogShares{4096}};
+    detail::AdmissionWindow window{detail::BacklogShares{4096}};
     std::vector<detail::Ref<detail::Ticket>> admitted;
 };
 

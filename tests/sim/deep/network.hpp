@@ -21,8 +21,8 @@
 #include <vector>
 
 #include "redlock/detail/base/assert.hpp"
-#include "redlock/detail/hiredis/resolver.hpp"
-#include "redlock/detail/hiredis/system.hpp"
+#include "redlock/detail/transport/resolver.hpp"
+#include "redlock/detail/transport/system.hpp"
 #include "sim/deep/connects.hpp"
 #include "sim/deep/server.hpp"
 #include "sim/deep/tcp.hpp"

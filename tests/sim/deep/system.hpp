@@ -17,8 +17,8 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/detail/hiredis/credentials.hpp"
-#include "redlock/detail/hiredis/system.hpp"
+#include "redlock/detail/transport/credentials.hpp"
+#include "redlock/detail/transport/system.hpp"
 #include "redlock/endpoint.hpp"
 #include "redlock/token.hpp"
 #include "sim/clock.hpp"

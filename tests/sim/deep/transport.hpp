@@ -13,8 +13,8 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/detail/hiredis/transport.hpp"
 #include "redlock/detail/nodes/transport.hpp"
+#include "redlock/detail/transport/transport.hpp"
 #include "sim/deep/network.hpp"
 #include "sim/deep/system.hpp"
 

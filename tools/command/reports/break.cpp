@@ -18,8 +18,8 @@
 #include <vector>
 
 #include <redlock/detail/base/format.hpp>
-#include <redlock/detail/protocol/claim.hpp>
 #include <redlock/detail/protocol/every_script.hpp>
+#include <redlock/detail/protocol/lock_spec.hpp>
 #include <redlock/detail/protocol/reader_scripts.hpp>
 
 #include "reports/holder.hpp"

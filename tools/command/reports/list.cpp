@@ -12,7 +12,7 @@
 
 #include <redlock/detail/base/format.hpp>
 #include <redlock/detail/base/hash.hpp>
-#include <redlock/detail/protocol/claim.hpp>
+#include <redlock/detail/protocol/lock_spec.hpp>
 
 #include "reports/holder.hpp"
 #include "reports/json.hpp"

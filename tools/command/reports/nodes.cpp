@@ -135,8 +135,8 @@ std::vector<redlock::Inspection> Nodes::inspect(const std::vector<std::string>& 
         Rounds rounds;
         for (std::size_t bytes = 0; name != names.end() && rounds.size() < batch_names && bytes < batch_bytes;
              ++name) {
-            const detail::Claim claim{{*name}, engine.options().fence_suffix};
-            rounds.push_back(round_of(engine, detail::peek_command(claim)));
+            const detail::LockSpec spec{{*name}, engine.options().fence_suffix};
+            rounds.push_back(round_of(engine, detail::peek_command(spec)));
             bytes += name->size();
         }
         for (const Ballots& ballots : engine.run(pipeline(engine, rounds, left_out_))) {

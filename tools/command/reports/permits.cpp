@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include <redlock/detail/base/format.hpp>
-#include <redlock/detail/protocol/claim.hpp>
+#include <redlock/detail/protocol/lock_spec.hpp>
 
 #include "reports/lua.hpp"
 

@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include <redlock/detail/protocol/claim.hpp>
+#include <redlock/detail/protocol/lock_spec.hpp>
 
 #include "reports/holder.hpp"
 #include "run/processes.hpp"

@@ -8,11 +8,11 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/detail/api/door.hpp"
+#include "redlock/detail/api/client_interface.hpp"
 #include "redlock/detail/api/transport_of.hpp"
 #include "redlock/detail/base/clock_base.hpp"
 #include "redlock/detail/base/format.hpp"
-#include "redlock/detail/hiredis/transport.hpp"
+#include "redlock/detail/transport/transport.hpp"
 #include "redlock/interface.hpp"
 
 namespace redlock { inline namespace v0_6 {
@@ -49,14 +49,14 @@ BasicRedlock<Transport, Clock>::BasicRedlock(const Endpoints& nodes, const Optio
 template <class Transport, class Clock>
 BasicRedlock<Transport, Clock>::BasicRedlock(std::unique_ptr<Transport> transport, const Options& options,
                                              Clock clock)
-    : door_{detail::open_door(detail::transport_of(std::move(transport)), detail::clock_of(std::move(clock)),
-                              options)} {}
+    : client_{detail::make_client(detail::transport_of(std::move(transport)),
+                                  detail::clock_of(std::move(clock)), options)} {}
 
 template <class Transport, class Clock>
 Result<CheckReport> BasicRedlock<Transport, Clock>::check(std::string_view resource) {
-    const detail::Door::Owner door = door_;
-    if (!door) return detail::moved_from();
-    return door->check(resource, &detail::survey_nodes<>);
+    const detail::ClientInterface::Owner client = client_;
+    if (!client) return detail::moved_from();
+    return client->check(resource, &detail::survey_nodes<>);
 }
 
 }}  // namespace redlock

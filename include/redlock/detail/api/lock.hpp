@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/detail/api/door.hpp"
+#include "redlock/detail/api/client_interface.hpp"
 #include "redlock/detail/base/clock_base.hpp"
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/endpoint.hpp"
@@ -30,20 +30,21 @@ template <class Transport, class Clock>
 BasicLock<Transport, Clock>::BasicLock(BasicLock&&) noexcept = default;
 
 template <class Transport, class Clock>
-BasicLock<Transport, Clock>::BasicLock(std::shared_ptr<detail::Door> door, detail::LeasePtr lease) noexcept
-    : door_{std::move(door)}, lease_{std::move(lease)} {}
+BasicLock<Transport, Clock>::BasicLock(std::shared_ptr<detail::ClientInterface> client,
+                                       detail::LeasePtr lease) noexcept
+    : client_{std::move(client)}, lease_{std::move(lease)} {}
 
 template <class Transport, class Clock>
 BasicLock<Transport, Clock>& BasicLock<Transport, Clock>::operator=(BasicLock&& other) noexcept {
     BasicLock taken{std::move(other)};  // move first, so that self-assignment unlocks nothing
-    door_.swap(taken.door_);
+    client_.swap(taken.client_);
     lease_.swap(taken.lease_);
     return *this;
 }
 
 template <class Transport, class Clock>
 BasicLock<Transport, Clock>::~BasicLock() {
-    if (lease_) door_->on_lock_destroyed(door_, lease_);
+    if (lease_) client_->on_lock_destroyed(client_, lease_);
 }
 
 template <class Transport, class Clock>
@@ -53,18 +54,18 @@ std::string_view BasicLock<Transport, Clock>::resource() const noexcept {
 
 template <class Transport, class Clock>
 std::span<const std::string> BasicLock<Transport, Clock>::resources() const noexcept {
-    return lease_ ? door_->resources(lease_) : std::span<const std::string>{};
+    return lease_ ? client_->resources(lease_) : std::span<const std::string>{};
 }
 
 template <class Transport, class Clock>
 bool BasicLock<Transport, Clock>::is_shared() const noexcept {
-    const std::string_view modes = lease_ ? door_->modes(lease_) : "";
+    const std::string_view modes = lease_ ? client_->modes(lease_) : "";
     return !modes.empty() && modes.find('0') == std::string_view::npos;
 }
 
 template <class Transport, class Clock>
 bool BasicLock<Transport, Clock>::is_shared(std::string_view resource) const noexcept {
-    const std::string_view modes = lease_ ? door_->modes(lease_) : "";
+    const std::string_view modes = lease_ ? client_->modes(lease_) : "";
     const auto names = resources();
     for (std::size_t i = 0; i < modes.size(); ++i) {
         if (names[i] == resource) return modes[i] == '1';
@@ -74,84 +75,84 @@ bool BasicLock<Transport, Clock>::is_shared(std::string_view resource) const noe
 
 template <class Transport, class Clock>
 std::optional<std::size_t> BasicLock<Transport, Clock>::permit() const noexcept {
-    return lease_ ? door_->permit(lease_) : std::nullopt;
+    return lease_ ? client_->permit(lease_) : std::nullopt;
 }
 
 template <class Transport, class Clock>
 const Token& BasicLock<Transport, Clock>::token() const noexcept {
     static const Token none;
-    return lease_ ? door_->token(lease_) : none;
+    return lease_ ? client_->token(lease_) : none;
 }
 
 template <class Transport, class Clock>
 std::uint64_t BasicLock<Transport, Clock>::fencing_token() const noexcept {
-    return lease_ ? door_->fencing_token(lease_, 0) : 0;
+    return lease_ ? client_->fencing_token(lease_, 0) : 0;
 }
 
 template <class Transport, class Clock>
 std::uint64_t BasicLock<Transport, Clock>::fencing_token(std::string_view resource) const noexcept {
     const auto names = resources();
     for (std::size_t i = 0; i < names.size(); ++i) {
-        if (names[i] == resource) return door_->fencing_token(lease_, i);
+        if (names[i] == resource) return client_->fencing_token(lease_, i);
     }
     return 0;
 }
 
 template <class Transport, class Clock>
 std::chrono::nanoseconds BasicLock<Transport, Clock>::remaining() const noexcept {
-    return lease_ ? door_->remaining(lease_) : std::chrono::nanoseconds{0};
+    return lease_ ? client_->remaining(lease_) : std::chrono::nanoseconds{0};
 }
 
 template <class Transport, class Clock>
 typename Clock::time_point BasicLock<Transport, Clock>::expires_at() const noexcept {
-    const std::optional<detail::TimePoint> end = lease_ ? door_->valid_until(lease_) : std::nullopt;
-    return end ? static_cast<const detail::ClockOf<Clock>&>(door_->clock()).to_own(*end) : time_point{};
+    const std::optional<detail::TimePoint> end = lease_ ? client_->valid_until(lease_) : std::nullopt;
+    return end ? static_cast<const detail::ClockOf<Clock>&>(client_->clock()).to_own(*end) : time_point{};
 }
 
 template <class Transport, class Clock>
 std::stop_token BasicLock<Transport, Clock>::lost() const {
-    return lease_ ? door_->lost(lease_) : std::stop_token{};
+    return lease_ ? client_->lost(lease_) : std::stop_token{};
 }
 
 template <class Transport, class Clock>
 std::stop_token BasicLock<Transport, Clock>::expiring(std::chrono::milliseconds margin) const {
-    return lease_ ? door_->expiring(lease_, margin, /*is_before_limit=*/false) : std::stop_token{};
+    return lease_ ? client_->expiring(lease_, margin, /*is_before_limit=*/false) : std::stop_token{};
 }
 
 template <class Transport, class Clock>
 std::stop_token BasicLock<Transport, Clock>::before_limit(std::chrono::milliseconds margin) const {
-    return lease_ ? door_->expiring(lease_, margin, /*is_before_limit=*/true) : std::stop_token{};
+    return lease_ ? client_->expiring(lease_, margin, /*is_before_limit=*/true) : std::stop_token{};
 }
 
 template <class Transport, class Clock>
 Result<void> BasicLock<Transport, Clock>::extend(std::chrono::milliseconds ttl) {
     if (!lease_) return detail::owns_nothing();
-    return door_->extend(lease_, ttl);
+    return client_->extend(lease_, ttl);
 }
 
 template <class Transport, class Clock>
 Result<void> BasicLock<Transport, Clock>::share() {
     if (!lease_) return detail::owns_nothing();
-    return door_->share(lease_);
+    return client_->share(lease_);
 }
 
 template <class Transport, class Clock>
 Result<void> BasicLock<Transport, Clock>::unlock() noexcept try {
     if (!lease_) return detail::owns_nothing();
-    return door_->unlock(lease_);
+    return client_->unlock(lease_);
 } catch (const std::bad_alloc&) {
     return detail::out_of_memory();
 }
 
 template <class Transport, class Clock>
 Handoff BasicLock<Transport, Clock>::detach() {
-    return lease_ ? door_->detach(lease_) : Handoff{};
+    return lease_ ? client_->detach(lease_) : Handoff{};
 }
 
 template <class Transport, class Clock>
 std::vector<NodeReport> BasicLock<Transport, Clock>::nodes() const {
     if (!lease_) return {};
-    return door_->votes(lease_);
+    return client_->votes(lease_);
 }
 
 }}  // namespace redlock

@@ -128,9 +128,9 @@ inline void OccupancyDeleter::operator()(Occupancy* occupancy) const noexcept {
     return all;
 }
 
-[[nodiscard]] inline std::optional<Failure> check_call(const Door::Owner& door, const Resources& resources,
-                                                       const LockOptions& how) {
-    return door ? door->check_call(resources, how) : moved_from();
+[[nodiscard]] inline std::optional<Failure> check_call(const ClientInterface::Owner& client,
+                                                       const Resources& resources, const LockOptions& how) {
+    return client ? client->check_call(resources, how) : moved_from();
 }
 
 }  // namespace detail
@@ -142,7 +142,7 @@ BasicMutex<Transport, Clock>::BasicMutex(BasicRedlock<Transport, Clock>& locks, 
       resources_{std::move(resources)},
       how_{std::move(how)},
       occupancy_{new detail::Occupancy} {
-    if (const auto bad = detail::check_call(locks_.door_, resources_, how_)) {
+    if (const auto bad = detail::check_call(locks_.client_, resources_, how_)) {
         throw std::invalid_argument{"redlock: Mutex: " + bad->message()};
     }
 }
@@ -206,7 +206,7 @@ template <class Transport, class Clock>
 auto BasicMutex<Transport, Clock>::attempt_for(Mode mode, Nanoseconds left) -> Outcome {
     check();
     LockOptions how = how_;
-    const auto began = locks_.door_->clock().now();
+    const auto began = locks_.client_->clock().now();
     const Result<void> result = enter(mode, how, std::chrono::steady_clock::now() + left);
     if (result) {
         occupancy_->set_last_failure(std::nullopt);
@@ -216,9 +216,9 @@ auto BasicMutex<Transport, Clock>::attempt_for(Mode mode, Nanoseconds left) -> O
     occupancy_->set_last_failure(failure);
     if (failure == errc::invalid_argument) throw Error{failure};
     if (failure == errc::cancelled) return Outcome::gave_up;
-    const bool was_short = locks_.door_->clock().now() - began < left;
+    const bool was_short = locks_.client_->clock().now() - began < left;
     // The user's options can end a wait early.
-    const RetryPolicy& retry = locks_.door_->options().retry;
+    const RetryPolicy& retry = locks_.client_->options().retry;
     const bool may_give_up = retry.decide || retry.max_attempts != 0 || how_.wait_unreachable != endless;
     return was_short && may_give_up ? Outcome::gave_up : Outcome::timed_out;
 }
@@ -226,7 +226,7 @@ auto BasicMutex<Transport, Clock>::attempt_for(Mode mode, Nanoseconds left) -> O
 /// Rejects a bad call up front, so that a forked child does not wait for one of its parent's threads.
 template <class Transport, class Clock>
 void BasicMutex<Transport, Clock>::check() const {
-    if (auto bad = detail::check_call(locks_.door_, resources_, how_)) throw Error{*std::move(bad)};
+    if (auto bad = detail::check_call(locks_.client_, resources_, how_)) throw Error{*std::move(bad)};
 }
 
 template <class Transport, class Clock>

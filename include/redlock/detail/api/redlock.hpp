@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/detail/api/door.hpp"
+#include "redlock/detail/api/client_interface.hpp"
 #include "redlock/detail/api/lock.hpp"
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/interface.hpp"
@@ -33,31 +33,31 @@ namespace detail {
 template <class Transport, class Clock>
 BasicRedlock<Transport, Clock>& BasicRedlock<Transport, Clock>::operator=(BasicRedlock&& other) noexcept {
     BasicRedlock taken{std::move(other)};
-    door_.swap(taken.door_);
+    client_.swap(taken.client_);
     return *this;
 }
 
 template <class Transport, class Clock>
 BasicRedlock<Transport, Clock>::~BasicRedlock() {
-    if (door_) door_->close(detail::sync_waits_here());
+    if (client_) client_->close(detail::sync_waits_here());
 }
 
 template <class Transport, class Clock>
 auto BasicRedlock<Transport, Clock>::try_lock(const Resources& resources, std::chrono::milliseconds ttl)
     -> Result<lock_type> {
-    detail::Door::Owner door = door_;
-    if (!door) return detail::moved_from();
-    Result<detail::LeasePtr> lease = door->try_lock(resources, ttl);
-    return detail::lock_of<lock_type>(std::move(door), std::move(lease));
+    detail::ClientInterface::Owner client = client_;
+    if (!client) return detail::moved_from();
+    Result<detail::LeasePtr> lease = client->try_lock(resources, ttl);
+    return detail::lock_of<lock_type>(std::move(client), std::move(lease));
 }
 
 template <class Transport, class Clock>
 auto BasicRedlock<Transport, Clock>::lock(const Resources& resources, const LockOptions& how)
     -> Result<lock_type> {
-    detail::Door::Owner door = door_;
-    if (!door) return detail::moved_from();
-    Result<detail::LeasePtr> lease = door->lock(resources, how);
-    return detail::lock_of<lock_type>(std::move(door), std::move(lease));
+    detail::ClientInterface::Owner client = client_;
+    if (!client) return detail::moved_from();
+    Result<detail::LeasePtr> lease = client->lock(resources, how);
+    return detail::lock_of<lock_type>(std::move(client), std::move(lease));
 }
 
 template <class Transport, class Clock>
@@ -69,10 +69,10 @@ auto BasicRedlock<Transport, Clock>::adopt(const Handoff& handoff, std::chrono::
 template <class Transport, class Clock>
 auto BasicRedlock<Transport, Clock>::adopt(const Handoff& handoff, const LockOptions& how)
     -> Result<lock_type> {
-    const detail::Door::Owner door = door_;
-    if (!door) return detail::moved_from();
+    const detail::ClientInterface::Owner client = client_;
+    if (!client) return detail::moved_from();
     return detail::lock_of<lock_type>(
-        door, door->adopt(detail::resources_of(handoff), handoff.token, handoff.fencing_tokens, how));
+        client, client->adopt(detail::resources_of(handoff), handoff.token, handoff.fencing_tokens, how));
 }
 
 template <class Transport, class Clock>
@@ -84,58 +84,60 @@ auto BasicRedlock<Transport, Clock>::adopt(const Resources& resources, const Tok
 template <class Transport, class Clock>
 auto BasicRedlock<Transport, Clock>::adopt(const Resources& resources, const Token& token,
                                            const LockOptions& how) -> Result<lock_type> {
-    const detail::Door::Owner door = door_;
-    if (!door) return detail::moved_from();
-    return detail::lock_of<lock_type>(door, door->adopt(resources, token, {}, how));
+    const detail::ClientInterface::Owner client = client_;
+    if (!client) return detail::moved_from();
+    return detail::lock_of<lock_type>(client, client->adopt(resources, token, {}, how));
 }
 
 template <class Transport, class Clock>
 Result<Inspection> BasicRedlock<Transport, Clock>::inspect(std::string_view resource) {
-    const detail::Door::Owner door = door_;
-    if (!door) return detail::moved_from();
-    return door->inspect(resource);
+    const detail::ClientInterface::Owner client = client_;
+    if (!client) return detail::moved_from();
+    return client->inspect(resource);
 }
 
 template <class Transport, class Clock>
 std::vector<NodeStatus> BasicRedlock<Transport, Clock>::nodes() {
-    const detail::Door::Owner door = door_;
-    if (!door) return {};
-    return door->nodes();
+    const detail::ClientInterface::Owner client = client_;
+    if (!client) return {};
+    return client->nodes();
 }
 
 template <class Transport, class Clock>
 const Options& BasicRedlock<Transport, Clock>::options() const noexcept {
-    return door_ ? door_->options() : Options::defaults();
+    return client_ ? client_->options() : Options::defaults();
 }
 
 template <class Transport, class Clock>
 void BasicRedlock<Transport, Clock>::run(const std::stop_token& stop) {
-    if (const detail::Door::Owner door = door_) door->run(stop, std::nullopt, detail::sync_waits_here());
+    if (const detail::ClientInterface::Owner client = client_)
+        client->run(stop, std::nullopt, detail::sync_waits_here());
 }
 
 template <class Transport, class Clock>
 void BasicRedlock<Transport, Clock>::run_for(detail::AnyDuration time) {
-    if (const detail::Door::Owner door = door_) door->run({}, time.value, detail::sync_waits_here());
+    if (const detail::ClientInterface::Owner client = client_)
+        client->run({}, time.value, detail::sync_waits_here());
 }
 
 template <class Transport, class Clock>
 void BasicRedlock<Transport, Clock>::poll() {
-    if (const detail::Door::Owner door = door_) door->poll();
+    if (const detail::ClientInterface::Owner client = client_) client->poll();
 }
 
 template <class Transport, class Clock>
 void BasicRedlock<Transport, Clock>::end_polling() noexcept {
-    if (door_) door_->end_polling();
+    if (client_) client_->end_polling();
 }
 
 template <class Transport, class Clock>
 int BasicRedlock<Transport, Clock>::native_handle() {
-    return door_ ? door_->native_handle() : -1;
+    return client_ ? client_->native_handle() : -1;
 }
 
 template <class Transport, class Clock>
 std::optional<std::chrono::steady_clock::time_point> BasicRedlock<Transport, Clock>::next_deadline() const {
-    return door_ ? door_->next_deadline() : std::nullopt;
+    return client_ ? client_->next_deadline() : std::nullopt;
 }
 
 }}  // namespace redlock

@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/detail/api/door.hpp"
+#include "redlock/detail/api/client_interface.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/hash.hpp"
 #include "redlock/detail/base/inline.hpp"
@@ -101,14 +101,14 @@ REDLOCK_INLINE Shards& Shards::operator=(Shards&& other) noexcept {
 REDLOCK_INLINE Shards::~Shards() {
     const auto cancel_calls = [this] {
         std::size_t late = 0;
-        for (Entry& shard : shards_) late += shard.locks.door_ ? shard.locks.door_->cancel_calls() : 0;
+        for (Entry& shard : shards_) late += shard.locks.client_ ? shard.locks.client_->cancel_calls() : 0;
         return late;
     };
     cancel_calls();
     for (bool is_quiet = false; !is_quiet;) {
         const std::size_t before = cancel_calls();
         for (Entry& shard : shards_) {
-            if (shard.locks.door_) shard.locks.door_->close(detail::sync_waits_here());
+            if (shard.locks.client_) shard.locks.client_->close(detail::sync_waits_here());
         }
         is_quiet = cancel_calls() == before;
     }

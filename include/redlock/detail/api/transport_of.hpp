@@ -28,7 +28,9 @@ class TransportOf final : public TransportBase {
     Sent send(std::size_t node, std::string_view request) override { return own_->send(node, request); }
     Sent connect(std::size_t node) override { return own_->connect(node); }
     [[nodiscard]] Fault fault(std::size_t node) const override { return own_->fault(node); }
-    [[nodiscard]] bool is_promising(std::size_t node) const override { return own_->is_promising(node); }
+    [[nodiscard]] bool may_connect_soon(std::size_t node) const override {
+        return own_->may_connect_soon(node);
+    }
     void drop(std::size_t node, const Fault& fault) override { own_->drop(node, fault); }
     void keep_trying(std::size_t node, bool is_wanted) override { own_->keep_trying(node, is_wanted); }
     [[nodiscard]] bool unfinished() const override { return own_->unfinished(); }

@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/detail/api/door.hpp"
+#include "redlock/detail/api/client_interface.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/lock/failures.hpp"
@@ -24,11 +24,11 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Returns what has become of each file whose process is dead. It does not look at a file if `skips(path)`.
 template <class Skips>
-[[nodiscard]] Result<std::vector<FoundWill>> execute_each_will(const Door::Owner& door,
+[[nodiscard]] Result<std::vector<FoundWill>> execute_each_will(const ClientInterface::Owner& client,
                                                                const std::filesystem::path& directory,
                                                                const Skips& skips) {
-    if (!door) return moved_from();
-    Scheduler* const scheduler = door->scheduler();
+    if (!client) return moved_from();
+    Scheduler* const scheduler = client->scheduler();
     if (scheduler == nullptr) return after_fork();
     const auto paths = wills_in(directory);
     if (!paths) return paths.error();
@@ -43,7 +43,7 @@ template <class Skips>
         if (auto will = skips(path) ? std::nullopt : read_will(path, boot)) wills.push_back(*std::move(will));
     }
     Execution<> execution{*scheduler, wills};
-    if (execution.has_requests()) door->run_task(execution.send());
+    if (execution.has_requests()) client->run_task(execution.send());
     execution.remove_files();
     return wills;
 }
@@ -51,10 +51,10 @@ template <class Skips>
 /// Executes one or more directories, and adds up the results.
 class WillTotals {
    public:
-    void execute(const Door::Owner& door, const std::filesystem::path& directory) {
-        const auto wills = execute_each_will(door, directory, [](const auto& /*path*/) { return false; });
+    void execute(const ClientInterface::Owner& client, const std::filesystem::path& directory) {
+        const auto wills = execute_each_will(client, directory, [](const auto& /*path*/) { return false; });
         if (!wills) return add(wills.error());
-        EventQueue* const events = door->scheduler()->context().events();
+        EventQueue* const events = client->scheduler()->context().events();
         for (const FoundWill& will : *wills) {
             freed_ += will.freed.size();
             if (will.failure) {

@@ -16,7 +16,6 @@
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/loops.hpp"
-#include "redlock/detail/engine/deferred_round.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
 #include "redlock/detail/nodes/round.hpp"
@@ -104,7 +103,7 @@ Task<Inspection> gather_inspection(Scheduler& scheduler, const RoundFactory& rou
     round->if_unconnected = IfUnconnected::defer;
     if (co_await scheduler.verdict_of(round, nullptr) == Verdict::deferred) {
         const auto rebuild = [&](Verdict /*waited*/) { return rounds.peek(resource); };
-        co_await send_when_connected(scheduler, round, connect_by, nullptr, rebuild);
+        co_await scheduler.send_when_connected(round, connect_by, nullptr, rebuild);
     }
     co_return inspection_of(scheduler.nodes().reports(round->ballots), round->ballots, scheduler.options());
 }

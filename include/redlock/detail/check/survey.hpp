@@ -19,8 +19,8 @@
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
 #include "redlock/detail/protocol/backlog_shares.hpp"
-#include "redlock/detail/protocol/claim.hpp"
 #include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/detail/protocol/meta_scripts.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
@@ -127,7 +127,7 @@ class Survey {
         RoundPtr round = scheduler_.context().make_round(time_command(), asked_at_, until_);
         round->wait_for = WaitFor::all;
         for (std::size_t i = 0; i < scheduler_.size(); ++i) {
-            const bool is_late = absent_since_[i] == contact_ && scheduler_.transport().is_promising(i);
+            const bool is_late = absent_since_[i] == contact_ && scheduler_.transport().may_connect_soon(i);
             if (!is_late) round->skip(i);
         }
         return round;

@@ -16,7 +16,7 @@
 #include "redlock/detail/base/hash.hpp"
 #include "redlock/detail/base/ignore_exceptions.hpp"
 #include "redlock/detail/base/ref.hpp"
-#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/events.hpp"
 #include "redlock/options.hpp"
@@ -147,21 +147,21 @@ inline constexpr std::size_t most_name_bytes = std::size_t{1} << 20U;
 }
 
 /// Runs on the caller's thread.
-[[nodiscard]] inline ClaimPtr claim_of(const Resources& resources, const LockOptions& how,
-                                       const Options& options) {
-    auto claim = make_ref<Claim>();
-    claim->resources = resources.names();
-    for (std::size_t i = 0; i < claim->resources.size(); ++i) {
+[[nodiscard]] inline LockSpecPtr spec_of(const Resources& resources, const LockOptions& how,
+                                         const Options& options) {
+    auto spec = make_ref<LockSpec>();
+    spec->resources = resources.names();
+    for (std::size_t i = 0; i < spec->resources.size(); ++i) {
         if (!resources.is_shared(i)) continue;
-        claim->modes.resize(claim->resources.size(), '0');
-        claim->modes[i] = '1';
+        spec->modes.resize(spec->resources.size(), '0');
+        spec->modes[i] = '1';
     }
-    claim->permits = resources.permits().value_or(0);
-    claim->at_least = how.at_least;
-    if (options.fencing) claim->fence_suffix = options.fence_suffix;
-    if (options.notify) claim->queue_suffix = options.queue_suffix;
-    if (options.observer) ignore_exceptions([&] { claim->observer = options.observer->observer_for_call(); });
-    return claim;
+    spec->permits = resources.permits().value_or(0);
+    spec->at_least = how.at_least;
+    if (options.fencing) spec->fence_suffix = options.fence_suffix;
+    if (options.notify) spec->queue_suffix = options.queue_suffix;
+    if (options.observer) ignore_exceptions([&] { spec->observer = options.observer->observer_for_call(); });
+    return spec;
 }
 
 }}}  // namespace redlock::detail

@@ -20,7 +20,7 @@ struct SyncWaits {
 };
 
 /// The compiled library has one for the whole program. Header-only, each shared library that hides its
-/// symbols has its own, which its calls pass through the Door.
+/// symbols has its own, which its calls pass through the ClientInterface.
 [[nodiscard]] SyncWaits& sync_waits_here() noexcept;
 
 /// A function to run when a call has ended.
@@ -49,8 +49,8 @@ class AsyncCall : public Counted {
 
     /// Returns the result, or rethrows the exception. Call it once, after the call has ended.
     [[nodiscard]] virtual T take() = 0;
-    /// Returns the Door of the call's Redlock, or null if the call has failed before it started.
-    [[nodiscard]] virtual std::shared_ptr<void> door() const noexcept { return nullptr; }
+    /// Returns the ClientInterface of the call's Redlock, or null if the call has failed before it started.
+    [[nodiscard]] virtual std::shared_ptr<void> client() const noexcept { return nullptr; }
 };
 
 /// A call that failed before it started.

@@ -168,8 +168,9 @@ class BackgroundThread final {
             // If more leases are due already, no wait below would read the replies.
             if (due && has_passed(*due, engine_.now())) static_cast<void>(engine_.try_take_turn());
             const bool is_renewing = renewer_.tasks() > 0;
-            // The chores of renewed leases must not wait for a caller, or for an event loop that is busy.
-            const bool has_chores = engine_.has_chores() && renewer_.renews_any();
+            // The background tasks of renewed leases must not wait for a caller, or for an event loop that is
+            // busy.
+            const bool has_background_tasks = engine_.has_background_tasks() && renewer_.renews_any();
             std::unique_lock lock{mutex_};
             if (stop_by_ && (!is_renewing || has_passed(*stop_by_, engine_.now()))) return;
             if (reminder_ && has_passed(*reminder_, engine_.now())) {
@@ -182,7 +183,7 @@ class BackgroundThread final {
             }
             due = first_of(due, wake_by_);
             due = first_of(due, reminder_);
-            if (is_renewing || has_chores) {
+            if (is_renewing || has_background_tasks) {
                 wait_in_engine(lock, due, Role::caller);
             } else if (has_unfinished_ && unfinished_before == unfinished_count_) {
                 // No caller came for a quiet period, so finish the work here.
@@ -197,7 +198,8 @@ class BackgroundThread final {
         }
     }
 
-    /// Waits on the engine like any caller: for renewals and chores, or until nothing is unfinished.
+    /// Waits on the engine like any caller: for renewals and background tasks, or until nothing is
+    /// unfinished.
     void wait_in_engine(std::unique_lock<std::mutex>& lock, std::optional<TimePoint> due, Role role) {
         if (std::exchange(has_changed_, false)) {
             has_unfinished_ = has_unfinished_ || role == Role::finisher;

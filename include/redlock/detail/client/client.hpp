@@ -62,7 +62,7 @@ class Client : public Locker<>, public CallHost {
 
     /// The will may wait for a disk, so the renewals start before it, and the last check follows it (R70).
     [[nodiscard]] bool hold(const LeasePtr& lease, const LockOptions& how) override {
-        const bool is_covered = will_ && lease->claim->is_coverable() && cover(*lease);
+        const bool is_covered = will_ && lease->spec->is_coverable() && cover(*lease);
         start_watching(lease, how);
         if (!is_covered) return true;
         will_->save();
@@ -71,7 +71,7 @@ class Client : public Locker<>, public CallHost {
 
     /// Call it after a hand-over, or our death could still free the lock.
     void save_will(const Lease& lease) noexcept {
-        if (will_ && lease.claim->is_coverable()) will_->save();
+        if (will_ && lease.spec->is_coverable()) will_->save();
     }
 
     /// Makes sure that lost() is triggered when the lease ends.
@@ -158,7 +158,7 @@ class Client : public Locker<>, public CallHost {
     /// A lease that was passed on has its entry already, unless the previous holder was not covered.
     [[nodiscard]] bool cover(Lease& lease) noexcept {
         Grant& grant = *lease.grant;
-        const WillWriter::Refusal refusal = grant.will.write(will_, *lease.claim, grant.token, grant.fences);
+        const WillWriter::Refusal refusal = grant.will.write(will_, *lease.spec, grant.token, grant.fences);
         grant.will.raise(grant.ceiling.confirmed());
         if (refusal && reporter()) reporter()->on_not_covered(lease, *refusal);
         return !refusal;
@@ -175,7 +175,7 @@ class Client : public Locker<>, public CallHost {
     void on_unfinished() noexcept override { background_thread_.on_unfinished(); }
     void request_turn_at(TimePoint when) noexcept override { background_thread_.request_turn_at(when); }
     void on_due_changed() override { background_thread_.on_due_changed(); }
-    void on_chores_changed() noexcept override { background_thread_.wake_if_running(); }
+    void on_background_tasks_changed() noexcept override { background_thread_.wake_if_running(); }
     void on_must_stop(const std::stop_source& source) override { background_thread_.trigger(source); }
 
     const Ref<WillWriter> will_ =

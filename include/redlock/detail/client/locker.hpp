@@ -59,23 +59,23 @@ class Locker : public EngineEvents, public LeaseEvents, public RenewerEvents {
     [[nodiscard]] TimePoint now() const { return engine_.now(); }
     [[nodiscard]] const Options& options() const noexcept { return engine_.options(); }
 
-    [[nodiscard]] Acquiring try_acquire(const ClaimPtr& claim, std::chrono::milliseconds ttl, Call* call);
+    [[nodiscard]] Acquiring try_acquire(const LockSpecPtr& spec, std::chrono::milliseconds ttl, Call* call);
 
-    [[nodiscard]] Acquiring acquire(const ClaimPtr& claim, const LockOptions& how, Call* call);
+    [[nodiscard]] Acquiring acquire(const LockSpecPtr& spec, const LockOptions& how, Call* call);
 
     /// Returns a lease in a reader group of this process, or null (R48). It needs no task, and so no engine.
     /// Try it before try_acquire() and acquire().
-    [[nodiscard]] LeasePtr join(const ClaimPtr& claim, const LockOptions& how) {
-        if (!claim->is_joinable() || how.stop.stop_requested()) return nullptr;
-        LeasePtr lease = queues_.join_group(claim, how.ttl);
+    [[nodiscard]] LeasePtr join(const LockSpecPtr& spec, const LockOptions& how) {
+        if (!spec->is_joinable() || how.stop.stop_requested()) return nullptr;
+        LeasePtr lease = queues_.join_group(spec, how.ttl);
         if (lease && reporter_) reporter_->on_joined(*lease);
         return lease;
     }
 
     /// Like acquire(), but tries join() first when the task starts.
-    Acquiring join_or_acquire(ClaimPtr claim, LockOptions how, Call* call);
+    Acquiring join_or_acquire(LockSpecPtr spec, LockOptions how, Call* call);
 
-    [[nodiscard]] Acquiring adopt(const ClaimPtr& claim, const Token& token, Numbers fences,
+    [[nodiscard]] Acquiring adopt(const LockSpecPtr& spec, const Token& token, Numbers fences,
                                   std::chrono::milliseconds ttl, Call* call);
 
     [[nodiscard]] Task<Result<void>> extend(LeasePtr lease, std::chrono::milliseconds ttl, Call* call);
@@ -128,22 +128,22 @@ class Locker : public EngineEvents, public LeaseEvents, public RenewerEvents {
     void on_repair_due(const LeasePtr& lease) final;
     void on_extension_refused(Grant& grant) noexcept final { repairer_.on_extension_refused(grant); }
 
-    void on_revoked(const Claim& claim, const Grant& grant) noexcept final {
+    void on_revoked(const LockSpec& spec, const Grant& grant) noexcept final {
         renewer_.on_revoked(grant);
-        queues_.on_lease_cut_short(claim, grant);
+        queues_.on_lease_cut_short(spec, grant);
     }
     void on_lease_cut_short(Lease& lease) final {
         renewer_.on_lease_cut_short(lease);
-        queues_.on_lease_cut_short(*lease.claim, *lease.grant);
+        queues_.on_lease_cut_short(*lease.spec, *lease.grant);
     }
     void on_lease_ended(const Lease& lease) noexcept final {
-        if (lease.claim->pool) pools_.on_released(*lease.claim);
+        if (lease.spec->pool) pools_.on_released(*lease.spec);
         queues_.on_lease_ended(lease);
     }
     void on_lease_unclaimed(const LeasePtr& lease) noexcept final { release_in_background(lease); }
     void on_release_answered(const Lease& lease, const Round* release) final {
         if (release == nullptr) return queues_.on_release_answered(lease, std::nullopt, now());
-        queues_.on_release_answered(lease, waiting_.node_queue().rivals_of(*release, lease.claim->awaited()),
+        queues_.on_release_answered(lease, waiting_.node_queue().rivals_of(*release, lease.spec->awaited()),
                                     release->started);
     }
 
@@ -152,15 +152,15 @@ class Locker : public EngineEvents, public LeaseEvents, public RenewerEvents {
 
    private:
     /// Makes a single attempt, and lets other readers join its lease.
-    Acquiring try_read(ClaimPtr claim, std::chrono::milliseconds ttl, Call* call) {
-        Result<LeasePtr> lease = co_await attempts_.try_once(std::move(claim), ttl, call);
+    Acquiring try_read(LockSpecPtr spec, std::chrono::milliseconds ttl, Call* call) {
+        Result<LeasePtr> lease = co_await attempts_.try_once(std::move(spec), ttl, call);
         if (lease) queues_.open_group(*lease);
         co_return lease;
     }
 
-    [[nodiscard]] Acquiring observed(const ClaimPtr& claim, AcquiredEvent::Way way, Acquiring task) {
+    [[nodiscard]] Acquiring observed(const LockSpecPtr& spec, AcquiredEvent::Way way, Acquiring task) {
         if (reporter_ == nullptr) return task;
-        return reporter_->observe(claim, way, std::move(task));
+        return reporter_->observe(spec, way, std::move(task));
     }
 
     const Context context_;
@@ -186,29 +186,29 @@ class Locker : public EngineEvents, public LeaseEvents, public RenewerEvents {
 // The members that start a task are defined outside the class; see Lazy.
 
 template <class L>
-Task<Result<LeasePtr>> Locker<L>::try_acquire(const ClaimPtr& claim, std::chrono::milliseconds ttl,
+Task<Result<LeasePtr>> Locker<L>::try_acquire(const LockSpecPtr& spec, std::chrono::milliseconds ttl,
                                               Call* call) {
-    return observed(claim, AcquiredEvent::Way::granted,
-                    claim->is_joinable() ? try_read(claim, ttl, call) : attempts_.try_once(claim, ttl, call));
+    return observed(spec, AcquiredEvent::Way::granted,
+                    spec->is_joinable() ? try_read(spec, ttl, call) : attempts_.try_once(spec, ttl, call));
 }
 
 template <class L>
-Task<Result<LeasePtr>> Locker<L>::acquire(const ClaimPtr& claim, const LockOptions& how, Call* call) {
-    if (how.wait.count() == 0) return try_acquire(claim, how.ttl, call);
-    return observed(claim, AcquiredEvent::Way::granted, waiting_.acquire(claim, how, call));
+Task<Result<LeasePtr>> Locker<L>::acquire(const LockSpecPtr& spec, const LockOptions& how, Call* call) {
+    if (how.wait.count() == 0) return try_acquire(spec, how.ttl, call);
+    return observed(spec, AcquiredEvent::Way::granted, waiting_.acquire(spec, how, call));
 }
 
 template <class L>
-Task<Result<LeasePtr>> Locker<L>::join_or_acquire(ClaimPtr claim, LockOptions how, Call* call) {
-    if (LeasePtr lease = join(claim, how)) co_return lease;
-    co_return co_await acquire(claim, how, call);
+Task<Result<LeasePtr>> Locker<L>::join_or_acquire(LockSpecPtr spec, LockOptions how, Call* call) {
+    if (LeasePtr lease = join(spec, how)) co_return lease;
+    co_return co_await acquire(spec, how, call);
 }
 
 template <class L>
-Task<Result<LeasePtr>> Locker<L>::adopt(const ClaimPtr& claim, const Token& token, Numbers fences,
+Task<Result<LeasePtr>> Locker<L>::adopt(const LockSpecPtr& spec, const Token& token, Numbers fences,
                                         std::chrono::milliseconds ttl, Call* call) {
-    return observed(claim, AcquiredEvent::Way::adopted,
-                    adoption_.adopt(claim, token, std::move(fences), ttl, call));
+    return observed(spec, AcquiredEvent::Way::adopted,
+                    adoption_.adopt(spec, token, std::move(fences), ttl, call));
 }
 
 template <class L>
@@ -267,13 +267,13 @@ void Locker<L>::on_login(std::size_t node) {
 
 template <class L>
 void Locker<L>::on_watch_due(TimePoint time) try {
-    engine_.start_chore(watch_.look(time));
+    engine_.start_background_task(watch_.look(time));
 } catch (const std::bad_alloc&) {  // it is due again after an interval
 }
 
 template <class L>
 void Locker<L>::on_repair_due(const LeasePtr& lease) try {
-    engine_.start_chore(repairer_.start_after_io(lease));
+    engine_.start_background_task(repairer_.start_after_io(lease));
 } catch (const std::bad_alloc&) {  // the next renewal starts a repair
 }
 

@@ -51,11 +51,11 @@ class RunningCall final : public AsyncCall<Result<Value>>, private Call, private
    public:
     /// `make_task(call)` returns the task. `is_adoption` says that other clients may hold the same token.
     template <class MakeTask>
-    RunningCall(CallHost& host, std::shared_ptr<void> door, MakeTask make_task, AsyncOptions how,
+    RunningCall(CallHost& host, std::shared_ptr<void> client, MakeTask make_task, AsyncOptions how,
                 LockOptions lock_options = {}, bool is_adoption = false)
         : Call{how.executor ? CallbackThread::any : CallbackThread::runner},
           host_{host},
-          door_{std::move(door)},
+          client_{std::move(client)},
           lock_options_{std::move(lock_options)},
           is_adoption_{is_adoption},
           task_{make_task(static_cast<Call*>(this))} {
@@ -115,18 +115,18 @@ class RunningCall final : public AsyncCall<Result<Value>>, private Call, private
             if (result &&
                 (*result)->remaining(host_.locker().now()).count() <= 0) {  // the coroutine resumed too late
                 give_up(*result);
-                result = seen_too_late(*(*result)->claim);
+                result = seen_too_late(*(*result)->spec);
             }
             if (result) (*result)->is_asynchronous = true;
             if (result && !host_.hold(*result, lock_options_)) {
                 give_up(*result);
-                result = listed_too_late(*(*result)->claim);
+                result = listed_too_late(*(*result)->spec);
             }
         }
         return result;
     }
 
-    [[nodiscard]] std::shared_ptr<void> door() const noexcept override { return door_; }
+    [[nodiscard]] std::shared_ptr<void> client() const noexcept override { return client_; }
 
    private:
     static constexpr bool gives_lock = !std::is_void_v<Value>;
@@ -141,7 +141,7 @@ class RunningCall final : public AsyncCall<Result<Value>>, private Call, private
         discard();
         static_cast<void>(
             Task<Result<Value>>{std::move(task_)});  // destroys the frame, which refers to the engine
-        drop_without_waiting(std::move(door_));
+        drop_without_waiting(std::move(client_));
     }
 
     void prepare(Continuation continuation) {
@@ -164,7 +164,7 @@ class RunningCall final : public AsyncCall<Result<Value>>, private Call, private
             this->executor = std::make_shared<const Executor>(executor_of(waiting_thread_, host_.calls()));
             this->callback_thread = CallbackThread::any;
         }
-        waiting_thread_->on_call_begun(host_.calls().drivable(door_));
+        waiting_thread_->on_call_begun(host_.calls().drivable(client_));
     }
 
     /// Runs on the driver, or inside start().
@@ -247,7 +247,7 @@ class RunningCall final : public AsyncCall<Result<Value>>, private Call, private
     }
 
     CallHost& host_;
-    std::shared_ptr<void> door_;  ///< keeps the host alive
+    std::shared_ptr<void> client_;  ///< keeps the host alive
     const LockOptions lock_options_;
     const bool is_adoption_;
     Continuation continuation_;

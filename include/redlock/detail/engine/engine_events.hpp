@@ -21,8 +21,8 @@ struct EngineEvents {
     virtual void on_notice(std::size_t /*node*/, std::string_view /*payload*/) {}
     /// A node has a new connection. Driver only.
     virtual void on_login(std::size_t /*node*/) {}
-    /// The first chore has started, or the last one has ended.
-    virtual void on_chores_changed() noexcept {}
+    /// The first background task has started, or the last one has ended.
+    virtual void on_background_tasks_changed() noexcept {}
     /// The driver starts a turn.
     virtual void on_turn() {}
     /// The last caller leaves the engine, which is not idle yet: another thread must drive.

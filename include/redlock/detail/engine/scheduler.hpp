@@ -65,12 +65,13 @@ class Scheduler : protected TransportEvents, private NodesEvents {
     /// Queues a round or a wait for the driver, from any thread. A round that nobody awaits is sent anyway.
     virtual void submit(SuspendedPtr suspended) = 0;
 
-    /// Starts a *chore*, from any thread: a task that nobody awaits, and that needs a driver until it ends.
-    void start_chore(Task<> task) {
+    /// Starts a *background task*, from any thread: a task that nobody awaits, and that needs a driver until
+    /// it ends.
+    void start_background_task(Task<> task) {
         const auto end = [this] {
-            if (--chores_ == 0) events_.on_chores_changed();
+            if (--background_tasks_ == 0) events_.on_background_tasks_changed();
         };
-        if (chores_++ == 0) events_.on_chores_changed();
+        if (background_tasks_++ == 0) events_.on_background_tasks_changed();
         try {
             start_detached(std::move(task), [end](const Task<>& /*ended*/) { end(); });
         } catch (...) {
@@ -78,7 +79,7 @@ class Scheduler : protected TransportEvents, private NodesEvents {
             throw;
         }
     }
-    [[nodiscard]] bool has_chores() const noexcept { return chores_ != 0; }
+    [[nodiscard]] bool has_background_tasks() const noexcept { return background_tasks_ != 0; }
 
     // ---- what coroutines await; `call`, if not null, can cancel the wait ---------------------------
 
@@ -133,6 +134,19 @@ class Scheduler : protected TransportEvents, private NodesEvents {
         return suspend(Kind::connections, when, call);
     }
 
+    /// Follows a round that was deferred. It waits for connections until `connect_by`, and then replaces
+    /// `round` by the one that `rebuild` returns, with a fresh clock (R1, R5, R22). `rebuild` gets the
+    /// verdict of the wait. If it returns null, nothing is sent, and the verdict stays Verdict::deferred.
+    template <class AnyRound, class Rebuild>
+    Task<Verdict> send_when_connected(Ref<AnyRound>& round, TimePoint connect_by, Call* call,
+                                      const Rebuild& rebuild) {
+        const Verdict waited = co_await connections_until(connect_by, call);
+        Ref<AnyRound> again = rebuild(waited);
+        if (!again) co_return Verdict::deferred;
+        round = std::move(again);
+        co_return co_await verdict_of(round, call);
+    }
+
     /// Resumes at the deadline, or earlier through resume() or resume_soon().
     [[nodiscard]] Awaitable<> suspend(SuspendedPtr suspended, Call* call) {
         suspended->call = call;
@@ -148,7 +162,7 @@ class Scheduler : protected TransportEvents, private NodesEvents {
         REDLOCK_ASSERT(is_driver());
         return nodes_;
     }
-    [[nodiscard]] Window& window() noexcept {
+    [[nodiscard]] AdmissionWindow& window() noexcept {
         REDLOCK_ASSERT(is_driver());
         return window_;
     }
@@ -177,9 +191,11 @@ class Scheduler : protected TransportEvents, private NodesEvents {
         timers_.update(suspended);
     }
 
-    /// Returns true if nothing needs a driver: no chore, unwritten byte, waiting call or node with work left.
+    /// Returns true if nothing needs a driver: no background task, unwritten byte, waiting call or node with
+    /// work left.
     [[nodiscard]] bool is_idle() const {
-        return !has_chores() && !transport().unfinished() && !window_.has_waiting() && nodes_.are_idle();
+        return !has_background_tasks() && !transport().unfinished() && !window_.has_waiting() &&
+               nodes_.are_idle();
     }
 
     [[nodiscard]] std::optional<TimePoint> next_timer() const {
@@ -282,10 +298,10 @@ class Scheduler : protected TransportEvents, private NodesEvents {
 
     const Context& context_;
     EngineEvents& events_;
-    std::atomic<std::size_t> chores_{0};
+    std::atomic<std::size_t> background_tasks_{0};
 
     // These belong to the driver.
-    Window window_{BacklogShares{options().backlog}};
+    AdmissionWindow window_{BacklogShares{options().backlog}};
     Nodes nodes_{context_, *this};
     Timers<Suspended> timers_;
     std::vector<SuspendedPtr> awaiting_connections_;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a call awaits before it sends; see Window.
+// What a call awaits before it sends; see AdmissionWindow.
 #pragma once
 
 #include <coroutine>
@@ -29,8 +29,8 @@ class Slot {
     }
     /// The lease that ends first goes first.
     [[nodiscard]] static Slot for_lease(Scheduler& scheduler, Call* call, Lane lane, TimePoint valid_until,
-                                        const Claim& claim) {
-        return {scheduler, call, valid_until, lane, valid_until.reading(0).count(), claim.resources.size()};
+                                        const LockSpec& spec) {
+        return {scheduler, call, valid_until, lane, valid_until.reading(0).count(), spec.resources.size()};
     }
     Slot(const Slot&) = delete;
     Slot& operator=(const Slot&) = delete;

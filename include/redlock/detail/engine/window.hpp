@@ -33,9 +33,9 @@ struct Ticket final : Suspended {
 
 /// Thousands of tasks may start at once. Those beyond what keeps the nodes busy would only queue there and
 /// miss their deadlines, so they queue here, before their clocks start. Driver only.
-class Window {
+class AdmissionWindow {
    public:
-    explicit Window(BacklogShares shares)
+    explicit AdmissionWindow(BacklogShares shares)
         : room_{shares.window()},
           lanes_{{{shares.async_calls(), 128}, {room_, 128}, {shares.repairs(), 8}}} {}
 
@@ -49,7 +49,7 @@ class Window {
     }
 
     void wait(Ref<Ticket> ticket) {
-        std::vector<Place>& waiting = of(ticket->lane).waiting;
+        std::vector<Entry>& waiting = of(ticket->lane).waiting;
         waiting.push_back({ticket->rank, ++arrivals_, std::move(ticket)});
         std::push_heap(waiting.begin(), waiting.end());
     }
@@ -98,12 +98,12 @@ class Window {
     }
 
    private:
-    struct Place {
+    struct Entry {
         std::int64_t rank = 0;
         std::uint64_t arrival = 0;
         Ref<Ticket> ticket;
 
-        bool operator<(const Place& other) const noexcept {
+        bool operator<(const Entry& other) const noexcept {
             return rank != other.rank ? rank > other.rank : arrival > other.arrival;
         }
     };
@@ -114,7 +114,7 @@ class Window {
         std::size_t width = width_min;  ///< the load at which tasks begin to wait
         std::size_t count = 0;
         std::size_t load = 0;
-        std::vector<Place> waiting{};  ///< a heap
+        std::vector<Entry> waiting{};  ///< a heap
 
         [[nodiscard]] bool is_widened() const noexcept { return std::min(width, load) > width_min; }
 

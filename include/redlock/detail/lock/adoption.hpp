@@ -12,7 +12,6 @@
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
-#include "redlock/detail/engine/deferred_round.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/engine/slot.hpp"
 #include "redlock/detail/lock/commit.hpp"
@@ -38,36 +37,36 @@ class Adoption {
 
     /// Succeeds if a quorum has the token. If no fencing tokens were handed over, it takes new ones, like an
     /// acquire: the values in the counters may be another holder's.
-    Task<Result<LeasePtr>> adopt(ClaimPtr claim, Token token, Fences fences, std::chrono::milliseconds ttl,
+    Task<Result<LeasePtr>> adopt(LockSpecPtr spec, Token token, Fences fences, std::chrono::milliseconds ttl,
                                  Call* call = nullptr) {
         Slot slot = Slot::for_new_lock(scheduler_, call, std::nullopt);
         const Verdict admitted = co_await slot;
-        if (admitted != Verdict::success) co_return not_admitted(*claim, admitted);
+        if (admitted != Verdict::success) co_return not_admitted(*spec, admitted);
         const auto grant = make_ref<Grant>(std::move(token), scheduler_.size());
         RoundPtr round;
-        if (claim->is_fenced() && fences.empty()) {
+        if (spec->is_fenced() && fences.empty()) {
             const auto take_fences = [&](Verdict /*waited*/) {
-                return rounds_.adopt(*claim, grant->token, ttl);
+                return rounds_.adopt(*spec, grant->token, ttl);
             };
             const Verdict verdict = co_await ask(round, take_fences, call);
-            fences = agreed_fences(round->ballots, claim->counter_count());
-            if (needs_commit(verdict, *claim, fences))
-                co_await commit_largest(scheduler_, rounds_, *claim, grant->token, round, fences, call,
+            fences = agreed_fences(round->ballots, spec->counter_count());
+            if (needs_commit(verdict, *spec, fences))
+                co_await commit_largest(scheduler_, rounds_, *spec, grant->token, round, fences, call,
                                         /*above=*/true);
-            if (auto failure = failure_in(*claim, *grant, *round)) co_return *std::move(failure);
+            if (auto failure = failure_in(*spec, *grant, *round)) co_return *std::move(failure);
             rounds_.note_fences(fences);
         }
         const auto extend = [&](Verdict /*waited*/) {
-            return rounds_.extend_adopted(*claim, grant, ttl, fences);
+            return rounds_.extend_adopted(*spec, grant, ttl, fences);
         };
         co_await ask(round, extend, call);
-        if (auto failure = failure_in(*claim, *grant, *round)) co_return *std::move(failure);
+        if (auto failure = failure_in(*spec, *grant, *round)) co_return *std::move(failure);
         const std::chrono::nanoseconds took = scheduler_.now() - round->started;
         if (validity_of(ttl, took, scheduler_.options()).count() <= 0)
-            co_return Failure{errc::too_slow, describe(*claim), scheduler_.reports(round->ballots)};
+            co_return Failure{errc::too_slow, describe(*spec), scheduler_.reports(round->ballots)};
         expect_keys(*round, ttl);
         grant->on_granted(*round, std::move(fences), took);
-        auto lease = make_ref<Lease>(std::move(claim), grant);
+        auto lease = make_ref<Lease>(std::move(spec), grant);
         if (reporter_) reporter_->count_as_held(*lease);
         co_return lease;
     }
@@ -81,12 +80,12 @@ class Adoption {
         round->if_unconnected = IfUnconnected::defer;
         const Verdict verdict = co_await scheduler_.verdict_of(round, call);
         if (verdict != Verdict::deferred) co_return verdict;
-        co_return co_await send_when_connected(scheduler_, round, connect_by, call, build);
+        co_return co_await scheduler_.send_when_connected(round, connect_by, call, build);
     }
 
-    [[nodiscard]] std::optional<Failure> failure_in(const Claim& claim, Grant& grant, const Round& round) {
-        if (round.verdict == Verdict::cancelled) return Failure{errc::cancelled, describe(claim)};
-        Result<void> result = extender_.apply_verdict(claim, grant, round);
+    [[nodiscard]] std::optional<Failure> failure_in(const LockSpec& spec, Grant& grant, const Round& round) {
+        if (round.verdict == Verdict::cancelled) return Failure{errc::cancelled, describe(spec)};
+        Result<void> result = extender_.apply_verdict(spec, grant, round);
         return result ? std::nullopt : std::optional{std::move(result).error()};
     }
 

@@ -18,7 +18,6 @@
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
-#include "redlock/detail/engine/deferred_round.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/engine/slot.hpp"
 #include "redlock/detail/lock/commit.hpp"
@@ -26,7 +25,7 @@
 #include "redlock/detail/lock/fences.hpp"
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/lock/lease_events.hpp"
-#include "redlock/detail/lock/obstructions.hpp"
+#include "redlock/detail/lock/probe_cache.hpp"
 #include "redlock/detail/lock/reporter.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
 #include "redlock/detail/lock/tie_break.hpp"
@@ -49,54 +48,54 @@ class Algorithm {
     // ---- acquire -----------------------------------------------------------------------------------
 
     /// Makes one attempt. If it fails, `failed_round` receives its last round.
-    Task<Result<LeasePtr>> acquire(ClaimPtr claim, Attempt attempt, AttemptTiming& timing, Call* call,
+    Task<Result<LeasePtr>> acquire(LockSpecPtr spec, Attempt attempt, AttemptTiming& timing, Call* call,
                                    RoundPtr* failed_round = nullptr) {
-        if (obstructions_.calls_for_probe(*claim) && may_probe(attempt, timing)) {
-            const RoundPtr denied = co_await find_holder(claim, attempt, timing, call);
+        if (probe_cache_.calls_for_probe(*spec) && may_probe(attempt, timing)) {
+            const RoundPtr denied = co_await find_holder(spec, attempt, timing, call);
             if (denied && failed_round != nullptr) *failed_round = denied;
-            if (denied) co_return failed_attempt(errc::contended, *claim, *denied);
+            if (denied) co_return failed_attempt(errc::contended, *spec, *denied);
         }
         const auto grant = make_ref<Grant>(rounds_.fresh_token(), scheduler_.size());
 
         // [8] Note the time. [9] [10] Ask all nodes, and wait for each much less than the ttl.
-        RoundPtr round = rounds_.acquire(*claim, grant, attempt, timing);
+        RoundPtr round = rounds_.acquire(*spec, grant, attempt, timing);
         Verdict verdict = co_await scheduler_.verdict_of(round, call);
         if (verdict == Verdict::deferred)
-            verdict = co_await ask_when_connected(round, *claim, grant, attempt, timing, call);
-        if (verdict == Verdict::deferred) co_return failed_attempt(errc::cancelled, *claim, *round);
+            verdict = co_await ask_when_connected(round, *spec, grant, attempt, timing, call);
+        if (verdict == Verdict::deferred) co_return failed_attempt(errc::cancelled, *spec, *round);
 
         // A quorum must also agree on the fencing tokens.
         RoundPtr last = round;
-        Fences fences = agreed_fences(round->ballots, claim->counter_count());
-        if (needs_commit(verdict, *claim, fences))
-            verdict = co_await commit_largest(scheduler_, rounds_, *claim, grant->token, last, fences, call);
+        Fences fences = agreed_fences(round->ballots, spec->counter_count());
+        if (needs_commit(verdict, *spec, fences))
+            verdict = co_await commit_largest(scheduler_, rounds_, *spec, grant->token, last, fences, call);
 
         // [11] We have the lock if a quorum has granted it in time. [12] It is valid for the rest of the ttl.
         timing.took = scheduler_.now() - round->started;
         const auto validity = validity_of(attempt.ttl, timing.took, scheduler_.options());
         if (verdict == Verdict::success && validity.count() > 0) {
-            report_attempt(claim, *last, std::nullopt, timing);
+            report_attempt(spec, *last, std::nullopt, timing);
             grant->on_granted(*round, std::move(fences), timing.took);
-            co_return make_lease(std::move(claim), grant, attempt);
+            co_return make_lease(std::move(spec), grant, attempt);
         }
 
         // [14] [18] Otherwise release it on all nodes, also on those that failed or have not answered.
         const errc reason = reason_of(*last, verdict);
-        report_attempt(claim, *last, reason, timing);
-        undo(*claim, grant, *round);
+        report_attempt(spec, *last, reason, timing);
+        undo(*spec, grant, *round);
         timing.latest = timing.latest + round->held_up;
         if (failed_round != nullptr) *failed_round = last;
         if (last == round && is_open_tie(attempt, *round, reason))
-            co_return co_await break_tie(std::move(claim), attempt, std::move(last), call);
-        co_return failed_attempt(reason, *claim, *last);
+            co_return co_await break_tie(std::move(spec), attempt, std::move(last), call);
+        co_return failed_attempt(reason, *spec, *last);
     }
 
     /// Returns the least time that an attempt gets, however short the call's wait is.
-    [[nodiscard]] std::chrono::nanoseconds least_time(const Claim& claim,
+    [[nodiscard]] std::chrono::nanoseconds least_time(const LockSpec& spec,
                                                       const Attempt& attempt) const noexcept {
-        const int rounds = claim.rounds_per_attempt();
-        return attempt.waits_out_stalls ? scheduler_.deadlines().attempt_time(rounds, attempt.patience())
-                                        : rounds * scheduler_.deadlines().limit(attempt.patience());
+        const int rounds = spec.rounds_per_attempt();
+        return attempt.uses_long_timeout ? scheduler_.deadlines().attempt_time(rounds, attempt.patience())
+                                         : rounds * scheduler_.deadlines().limit(attempt.patience());
     }
 
     // ---- release -----------------------------------------------------------------------------------
@@ -120,7 +119,7 @@ class Algorithm {
                 reporter_->on_unlocked(*lease, began, unsent_release);
             co_return unsent_release;
         }
-        if (before == LeaseState::released) co_return unlocked_before(*lease->claim);
+        if (before == LeaseState::released) co_return unlocked_before(*lease->spec);
 
         const RoundPtr round = rounds_.release(*lease);
         round->if_unconnected = if_unconnected;
@@ -143,10 +142,10 @@ class Algorithm {
         Result<void> result;
         if (verdict == Verdict::cancelled) {  // the round may not have been sent
             start_detached(resend_release(lease), [](const Task<>& /*ended*/) {});
-            result = Failure{errc::cancelled, describe(*lease->claim)};
+            result = Failure{errc::cancelled, describe(*lease->spec)};
         } else if (verdict != Verdict::success) {
             const errc reason = round->tally.is_denied() ? errc::lost : errc::unknown;
-            result = advised(scheduler_, *round, Failure{reason, describe(*lease->claim), reports(*round)});
+            result = advised(scheduler_, *round, Failure{reason, describe(*lease->spec), reports(*round)});
         }
         if (reporter_) reporter_->on_unlocked(*lease, began, result);
         events_.on_release_answered(*lease, verdict != Verdict::cancelled ? round.get() : nullptr);
@@ -205,61 +204,61 @@ class Algorithm {
                time_until(timing.latest, scheduler_.now()) > 4 * scheduler_.deadlines().longest_round_trip();
     }
 
-    /// Probes in place of an attempt; see Obstructions. Returns the round if a quorum names a holder.
-    Task<RoundPtr> find_holder(ClaimPtr claim, Attempt attempt, AttemptTiming& timing, Call* call) {
+    /// Probes in place of an attempt; see ProbeCache. Returns the round if a quorum names a holder.
+    Task<RoundPtr> find_holder(LockSpecPtr spec, Attempt attempt, AttemptTiming& timing, Call* call) {
         const RoundPtr round =
-            rounds_.probe(*claim, attempt, first_of(scheduler_.now() + round_time(attempt), timing.latest));
+            rounds_.probe(*spec, attempt, first_of(scheduler_.now() + round_time(attempt), timing.latest));
         round->if_unconnected = IfUnconnected::defer;
         co_await scheduler_.verdict_of(round, call);
         if (!names_holder(round->ballots)) {
-            obstructions_.forget(*claim);
+            probe_cache_.forget(*spec);
             co_return nullptr;
         }
         timing.took = scheduler_.now() - round->started;
-        report_attempt(claim, *round, errc::contended, timing);
+        report_attempt(spec, *round, errc::contended, timing);
         co_return round;
     }
 
     /// Sends a deferred round, unless the call is cancelled first.
-    Task<Verdict> ask_when_connected(RoundPtr& round, const Claim& claim, const GrantPtr& grant,
+    Task<Verdict> ask_when_connected(RoundPtr& round, const LockSpec& spec, const GrantPtr& grant,
                                      Attempt& attempt, AttemptTiming& timing, Call* call) {
         const auto rebuild = [&](Verdict waited) -> RoundPtr {
             if (waited == Verdict::cancelled) return nullptr;
             timing.connect_by = scheduler_.now();
             // The logins have measured how far away the nodes are.
-            const TimePoint full = timing.connect_by + least_time(claim.awaited(), attempt);
+            const TimePoint full = timing.connect_by + least_time(spec.awaited(), attempt);
             if (has_passed(timing.latest, full)) timing.latest = full;
             attempt.arbiter.reset();
-            return rounds_.acquire(claim, grant, attempt, timing);
+            return rounds_.acquire(spec, grant, attempt, timing);
         };
-        co_return co_await send_when_connected(scheduler_, round, timing.connect_by, call, rebuild);
+        co_return co_await scheduler_.send_when_connected(round, timing.connect_by, call, rebuild);
     }
 
-    void report_attempt(const ClaimPtr& claim, const Round& round, std::optional<errc> failure,
+    void report_attempt(const LockSpecPtr& spec, const Round& round, std::optional<errc> failure,
                         const AttemptTiming& timing) const noexcept {
-        if (reporter_) reporter_->on_attempt(claim, round.ballots, failure, timing.took);
+        if (reporter_) reporter_->on_attempt(spec, round.ballots, failure, timing.took);
     }
 
-    [[nodiscard]] LeasePtr make_lease(ClaimPtr claim, const GrantPtr& grant, const Attempt& attempt) {
-        REDLOCK_ASSERT(grant->fences.size() == claim->counter_count());
+    [[nodiscard]] LeasePtr make_lease(LockSpecPtr spec, const GrantPtr& grant, const Attempt& attempt) {
+        REDLOCK_ASSERT(grant->fences.size() == spec->counter_count());
         rounds_.note_fences(grant->fences);
-        obstructions_.forget(*claim);
-        grant->is_joinable = claim->is_joinable();
+        probe_cache_.forget(*spec);
+        grant->is_joinable = spec->is_joinable();
         std::int64_t passes_left =
-            claim->is_fenced() ? attempt.tokens_to_reserve - 1 : Lease::passes_unlimited;
-        if (!claim->is_passable()) passes_left = 0;
-        auto lease = make_ref<Lease>(std::move(claim), grant, passes_left);
+            spec->is_fenced() ? attempt.tokens_to_reserve - 1 : Lease::passes_unlimited;
+        if (!spec->is_passable()) passes_left = 0;
+        auto lease = make_ref<Lease>(std::move(spec), grant, passes_left);
         if (reporter_) reporter_->count_as_held(*lease);
         return lease;
     }
 
     /// Releases what `round` may have been granted, and waits for nothing.
-    void undo(const Claim& claim, const GrantPtr& grant, const Round& round) {
-        const auto undoing = rounds_.release<UndoRound>(claim, grant->token, grant);
+    void undo(const LockSpec& spec, const GrantPtr& grant, const Round& round) {
+        const auto undoing = rounds_.release<UndoRound>(spec, grant->token, grant);
         if (const auto [count, holder] = most_named_holder(round.ballots);
             count > scheduler_.size() - round.tally.quorum()) {
-            undoing->attempt = {Obstructions::digest_of(claim), holder};
-            undoing->cache = &obstructions_;
+            undoing->attempt = {ProbeCache::digest_of(spec), holder};
+            undoing->cache = &probe_cache_;
         }
         scheduler_.submit(undoing);
     }
@@ -276,17 +275,17 @@ class Algorithm {
 
     /// Continues after a denied round that named no holder, until we have the lock, a quorum names one
     /// holder, or that round's deadline has passed (R39).
-    Task<Result<LeasePtr>> break_tie(ClaimPtr claim, Attempt attempt, RoundPtr round, Call* call) {
+    Task<Result<LeasePtr>> break_tie(LockSpecPtr spec, Attempt attempt, RoundPtr round, Call* call) {
         using Step = TieBreak::Step;
         const TimePoint began = round->started;
         AttemptTiming timing{round->deadline, began};
-        Failure failure = failed_attempt(errc::contended, *claim, *round);
+        Failure failure = failed_attempt(errc::contended, *spec, *round);
         if (round->tally.granted() > 0) failure.set_split(true);  // a plain SET names no holder
         TieBreak tie{scheduler_.size()};
         attempt.is_tie_break = true;
         const auto known_time = round_time(attempt);
         const auto is_over = [&] {
-            if (!attempt.waits_out_stalls && round_time(attempt) > known_time)  // a far node has logged in
+            if (!attempt.uses_long_timeout && round_time(attempt) > known_time)  // a far node has logged in
                 timing.latest = last_of(timing.latest, began + round_time(attempt));
             return has_passed(timing.latest, scheduler_.now());
         };
@@ -301,19 +300,19 @@ class Algorithm {
                     tie_break_pause(scheduler_.now() - began, scheduler_.context().random_fraction());
                 const TimePoint until = first_of(scheduler_.now() + pause, timing.latest);
                 const Verdict verdict = co_await scheduler_.sleep_until(until, call);
-                if (verdict == Verdict::cancelled) co_return failed_attempt(errc::cancelled, *claim, *round);
+                if (verdict == Verdict::cancelled) co_return failed_attempt(errc::cancelled, *spec, *round);
             }
             if (is_over()) break;
             if (step == Step::probe || step == Step::back_off) {
-                round = rounds_.probe(*claim, attempt, timing.latest);
+                round = rounds_.probe(*spec, attempt, timing.latest);
                 co_await scheduler_.verdict_of(round, call);
             } else {
                 attempt.arbiter = step == Step::ask_arbiter ? arbiter : std::nullopt;
-                Result<LeasePtr> result = co_await acquire(claim, attempt, timing, call, &round);
+                Result<LeasePtr> result = co_await acquire(spec, attempt, timing, call, &round);
                 if (result) co_return result;
             }
             const errc reason = reason_of(*round, round->verdict);
-            if (reason == errc::cancelled) co_return failed_attempt(reason, *claim, *round);
+            if (reason == errc::cancelled) co_return failed_attempt(reason, *spec, *round);
             REDLOCK_MARK("tie_break_gains_time",
                          has_passed(timing.latest, scheduler_.now()) && round_time(attempt) > known_time &&
                              !has_passed(began + round_time(attempt), scheduler_.now()));
@@ -322,7 +321,7 @@ class Algorithm {
             if (round->verdict == Verdict::success) {  // a quorum is free
                 failure.set_split(true);
             } else if (round->tally.pending() == 0 || names_holder(round->ballots)) {
-                failure = failed_attempt(reason, *claim, *round);
+                failure = failed_attempt(reason, *spec, *round);
             }
         }
         if (tie.suggests_holder()) failure.set_split(false);
@@ -335,8 +334,8 @@ class Algorithm {
         return verdict == Verdict::cancelled ? errc::cancelled : round.tally.reason();
     }
 
-    [[nodiscard]] Failure failed_attempt(errc reason, const Claim& claim, const Round& round) const {
-        return advised(scheduler_, round, attempt_failure(reason, claim, round.ballots, reports(round)));
+    [[nodiscard]] Failure failed_attempt(errc reason, const LockSpec& spec, const Round& round) const {
+        return advised(scheduler_, round, attempt_failure(reason, spec, round.ballots, reports(round)));
     }
 
     // ---- helpers of release() ----------------------------------------------------------------------
@@ -353,7 +352,7 @@ class Algorithm {
     RoundFactory& rounds_;
     LeaseEvents& events_;
     const Reporter* const reporter_;  ///< null without an observer
-    Obstructions obstructions_{scheduler_.options().backlog};
+    ProbeCache probe_cache_{scheduler_.options().backlog};
     std::atomic<std::size_t> background_releases_{0};
 };
 

@@ -26,32 +26,32 @@ class Attempts {
         : scheduler_{scheduler}, algorithm_{algorithm}, permits_{permits} {}
 
     /// Makes one attempt: for one of the claim's permits, or else for its resources.
-    [[nodiscard]] Task<Result<LeasePtr>> make(ClaimPtr claim, const Attempt& attempt, AttemptTiming& timing,
+    [[nodiscard]] Task<Result<LeasePtr>> make(LockSpecPtr spec, const Attempt& attempt, AttemptTiming& timing,
                                               Call* call, RoundPtr& failed) {
-        if (claim->permits != 0) return permits_.acquire(std::move(claim), attempt, timing, call, &failed);
-        return algorithm_.acquire(std::move(claim), attempt, timing, call, &failed);
+        if (spec->permits != 0) return permits_.acquire(std::move(spec), attempt, timing, call, &failed);
+        return algorithm_.acquire(std::move(spec), attempt, timing, call, &failed);
     }
 
     /// Makes a call's only attempt, starting now.
-    Task<Result<LeasePtr>> try_once(ClaimPtr claim, std::chrono::milliseconds ttl, Call* call) {
+    Task<Result<LeasePtr>> try_once(LockSpecPtr spec, std::chrono::milliseconds ttl, Call* call) {
         Slot slot = Slot::for_new_lock(scheduler_, call, std::nullopt);
         const Verdict admitted = co_await slot;
-        if (admitted != Verdict::success) co_return not_admitted(*claim, admitted);
+        if (admitted != Verdict::success) co_return not_admitted(*spec, admitted);
         const TimePoint now = scheduler_.now();
         const Attempt attempt{.ttl = ttl, .is_last = true};
         const TimePoint connect_by = now + scheduler_.options().connect_timeout;
-        AttemptTiming timing{now + algorithm_.least_time(*claim, attempt), connect_by};
+        AttemptTiming timing{now + algorithm_.least_time(*spec, attempt), connect_by};
         RoundPtr failed;
-        Task<Result<LeasePtr>> task = make(claim, attempt, timing, call, failed);
+        Task<Result<LeasePtr>> task = make(spec, attempt, timing, call, failed);
         Result<LeasePtr> result = co_await task;
-        if (!result) co_await make_again(result, claim, attempt, timing, connect_by, call, failed);
+        if (!result) co_await make_again(result, spec, attempt, timing, connect_by, call, failed);
         co_return result;
     }
 
     /// If the attempt has failed because connections were dead, replaces `result` by that of a new attempt
     /// with a new token (R9). That waits for connections as a first one does. Each node may cost an attempt,
     /// because a far one's reset comes later. Driver only.
-    Task<> make_again(Result<LeasePtr>& result, ClaimPtr claim, Attempt attempt, AttemptTiming& timing,
+    Task<> make_again(Result<LeasePtr>& result, LockSpecPtr spec, Attempt attempt, AttemptTiming& timing,
                       TimePoint connect_by, Call* call, RoundPtr& failed) {
         const auto is_worth_it = [&] {
             return !result && result.error() == errc::unreachable && failed &&
@@ -63,10 +63,10 @@ class Attempts {
             if (!scheduler_.nodes().try_reconnect(*failed)) break;
             const Verdict waited = co_await scheduler_.connections_until(connect_by, call);
             if (waited == Verdict::cancelled)
-                result = Failure{errc::cancelled, describe(*claim), result.error().nodes()};
+                result = Failure{errc::cancelled, describe(*spec), result.error().nodes()};
             if (!is_worth_it()) break;
-            timing.latest = last_of(timing.latest, scheduler_.now() + algorithm_.least_time(*claim, attempt));
-            Task<Result<LeasePtr>> task = make(claim, attempt, timing, call, failed);
+            timing.latest = last_of(timing.latest, scheduler_.now() + algorithm_.least_time(*spec, attempt));
+            Task<Result<LeasePtr>> task = make(spec, attempt, timing, call, failed);
             result = co_await task;
         }
     }

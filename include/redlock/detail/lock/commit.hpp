@@ -9,27 +9,27 @@
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/fences.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
-#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/task.hpp"
 #include "redlock/token.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Returns true if a quorum has said yes, but `agreed` lacks its fencing tokens.
-[[nodiscard]] inline bool needs_commit(Verdict verdict, const Claim& claim, const Fences& agreed) noexcept {
-    return verdict == Verdict::success && claim.is_fenced() && agreed.empty();
+[[nodiscard]] inline bool needs_commit(Verdict verdict, const LockSpec& spec, const Fences& agreed) noexcept {
+    return verdict == Verdict::success && spec.is_fenced() && agreed.empty();
 }
 
 /// Sets `fences` to the largest in `round`, and replaces that by a round that writes them to the other nodes.
 /// With `above` it takes the next larger ones: other clients may adopt the same token, so a number that one
 /// of them has received cannot be used again.
 template <class = Lazy>
-Task<Verdict> commit_largest(Scheduler& scheduler, const RoundFactory& rounds, const Claim& claim,
+Task<Verdict> commit_largest(Scheduler& scheduler, const RoundFactory& rounds, const LockSpec& spec,
                              const Token& token, RoundPtr& round, Fences& fences, Call* call,
                              bool above = false) {
-    fences = largest_fences(round->ballots, claim.counter_count());
+    fences = largest_fences(round->ballots, spec.counter_count());
     for (std::int64_t& fence : fences) fence += above ? 1 : 0;
-    round = rounds.commit(claim, token, *round, fences, above);
+    round = rounds.commit(spec, token, *round, fences, above);
     co_return co_await scheduler.verdict_of(round, call);
 }
 

@@ -11,7 +11,6 @@
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/scope_exit.hpp"
-#include "redlock/detail/engine/deferred_round.hpp"
 #include "redlock/detail/engine/slot.hpp"
 #include "redlock/detail/lock/failures.hpp"
 #include "redlock/detail/lock/lease_events.hpp"
@@ -61,7 +60,7 @@ class Extender {
 
     /// Applies the verdict of a round that has asked whether the nodes have the token. Every such round ends
     /// here. If a quorum has said no, all leases of the token are lost (R11, R48). Driver only.
-    [[nodiscard]] Result<void> apply_verdict(const Claim& claim, Grant& grant, const Round& round,
+    [[nodiscard]] Result<void> apply_verdict(const LockSpec& spec, Grant& grant, const Round& round,
                                              IfUnknown if_unknown = IfUnknown::keep) {
         REDLOCK_ASSERT(scheduler_.is_driver() && round.decided);
         if (round.verdict == Verdict::success) {
@@ -72,14 +71,14 @@ class Extender {
             return {};
         }
         if (!round.tally.is_denied() && if_unknown == IfUnknown::keep)
-            return failure_of(round.verdict == Verdict::cancelled ? errc::cancelled : errc::unknown, claim,
+            return failure_of(round.verdict == Verdict::cancelled ? errc::cancelled : errc::unknown, spec,
                               round);
         std::shared_ptr<const Failure> reason;
         const ScopeExit revoke{[&] {  // also if there is no memory for the reason
             grant.revoke(reason);
-            events_.on_revoked(claim, grant);
+            events_.on_revoked(spec, grant);
         }};
-        reason = std::make_shared<const Failure>(failure_of(errc::lost, claim, round));
+        reason = std::make_shared<const Failure>(failure_of(errc::lost, spec, round));
         return *reason;
     }
 
@@ -89,10 +88,10 @@ class Extender {
                               Call* call = nullptr) {
         const Options& options = scheduler_.options();
         Slot slot = Slot::for_lease(scheduler_, ttl ? call : scheduler_.detached_call(), Lane::extensions,
-                                    lease->valid_until(), *lease->claim);
-        if (co_await slot == Verdict::cancelled) co_return Failure{errc::cancelled, describe(*lease->claim)};
+                                    lease->valid_until(), *lease->spec);
+        if (co_await slot == Verdict::cancelled) co_return Failure{errc::cancelled, describe(*lease->spec)};
         const TimePoint asked = scheduler_.now();
-        const Patience patience{ttl ? *ttl : lease->renewal->ttl, /*waits_out_stalls=*/!ttl};
+        const Patience patience{ttl ? *ttl : lease->renewal->ttl, /*uses_long_timeout=*/!ttl};
         Extension extension{.requested_ttl = ttl,
                             .requested_at = asked,
                             .change = {rounds_.end_of(asked, patience)},
@@ -115,7 +114,7 @@ class Extender {
                 return lease->is_valid_at(scheduler_.now()) ? rounds_.extend(*lease, extension) : nullptr;
             };
             const TimePoint until = first_of(connect_by, extension.valid_until);
-            co_await send_when_connected(scheduler_, round, until, call, rebuild);
+            co_await scheduler_.send_when_connected(round, until, call, rebuild);
         }
         Result<void> result = end_extension(lease, extension, *round);
         if (!result) {
@@ -134,7 +133,7 @@ class Extender {
     /// number, or to the one that is pending (R52). It queues like an extension, because one with the old
     /// ceiling would be denied after it. Driver only.
     Task<bool> confirm(LeasePtr lease, std::int64_t raise_to) {
-        const Patience patience{rounds_.patience_for(*lease).ttl, /*waits_out_stalls=*/true};
+        const Patience patience{rounds_.patience_for(*lease).ttl, /*uses_long_timeout=*/true};
         Change change{rounds_.end_of(scheduler_.now(), patience)};
         const auto begin = [&] { return lease->begin_change(change, scheduler_.now()); };
         ChangeStart start = begin();
@@ -148,7 +147,7 @@ class Extender {
         round->measures_distance = false;
         round->deadline = first_of(change.deadline, lease->valid_until());
         co_await scheduler_.verdict_of(round, nullptr);
-        const bool is_confirmed = apply_verdict(*lease->claim, *lease->grant, *round).has_value();
+        const bool is_confirmed = apply_verdict(*lease->spec, *lease->grant, *round).has_value();
         if (is_confirmed) round->confirmed = lease;
         if (lease->was_revoked()) report_if_lost(*lease);
         co_return is_confirmed;
@@ -158,7 +157,7 @@ class Extender {
     [[nodiscard]] Result<void> unsent(ChangeStart start, Lease& lease) const {
         report_if_lost(lease);
         if (start == ChangeStart::needless) return {};
-        const std::string name = describe(*lease.claim);
+        const std::string name = describe(*lease.spec);
         if (start == ChangeStart::busy)
             return Failure{errc::unknown, joined({"another extension of ", name, " took too long"})};
         if (lease.state() == LeaseState::released)
@@ -175,7 +174,7 @@ class Extender {
     /// Moves the end of the validity if a quorum has said yes in time (R10).
     [[nodiscard]] Result<void> end_extension(const LeasePtr& lease, const Extension& extension,
                                              ExtensionRound& round) {
-        Result<void> result = apply_verdict(*lease->claim, *lease->grant, round);
+        Result<void> result = apply_verdict(*lease->spec, *lease->grant, round);
         if (result && lease->confirm_extension(extension, scheduler_.now())) {
             round.forget_values();
             lease->grant->last_extension = round.summary;
@@ -189,14 +188,14 @@ class Extender {
             return result;
         }
         if (lease->state() == LeaseState::released)
-            return failure_of(errc::lost, *lease->claim, round, " was released during the extension");
-        return result ? failure_of(errc::unknown, *lease->claim, round) : result;
+            return failure_of(errc::lost, *lease->spec, round, " was released during the extension");
+        return result ? failure_of(errc::unknown, *lease->spec, round) : result;
     }
 
-    [[nodiscard]] Failure failure_of(errc reason, const Claim& claim, const Round& round,
+    [[nodiscard]] Failure failure_of(errc reason, const LockSpec& spec, const Round& round,
                                      const char* what = "") const {
         return advised(scheduler_, round,
-                       Failure{reason, joined({describe(claim), what}), scheduler_.reports(round.ballots)});
+                       Failure{reason, joined({describe(spec), what}), scheduler_.reports(round.ballots)});
     }
 
     Scheduler& scheduler_;

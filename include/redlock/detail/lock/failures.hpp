@@ -16,8 +16,8 @@
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/nodes/round.hpp"
-#include "redlock/detail/protocol/claim.hpp"
 #include "redlock/detail/protocol/errors.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
@@ -25,10 +25,10 @@
 namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Names the first resources of a claim, and says how many more there are.
-[[nodiscard]] inline std::string describe(const Claim& claim) {
-    std::string names = in_quotes(claim.resources);
-    if (claim.permits == 0) return names;
-    return joined({names, " (", claim.permits, claim.permits == 1 ? " permit)" : " permits)"});
+[[nodiscard]] inline std::string describe(const LockSpec& spec) {
+    std::string names = in_quotes(spec.resources);
+    if (spec.permits == 0) return names;
+    return joined({names, " (", spec.permits, spec.permits == 1 ? " permit)" : " permits)"});
 }
 
 /// Returns true if no holder has a quorum of the votes. If all votes so far favour one holder, the pending
@@ -45,9 +45,9 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 }
 
 /// Builds the failure of an attempt. It says which resource another client holds, and for how long.
-[[nodiscard]] inline Failure attempt_failure(errc reason, const Claim& claim, const Ballots& ballots,
+[[nodiscard]] inline Failure attempt_failure(errc reason, const LockSpec& spec, const Ballots& ballots,
                                              std::vector<NodeReport> nodes) {
-    std::string what = describe(claim);
+    std::string what = describe(spec);
     std::int64_t remaining_ms = -1;  // -1 until a node reports it
     bool is_endless = false;
     for (std::size_t i = 0; i < nodes.size(); ++i) {
@@ -61,8 +61,8 @@ namespace redlock { inline namespace v0_6 { namespace detail {
         }
         remaining_ms = std::max({remaining_ms, ballot.values[1], std::int64_t{0}});
         const auto index = static_cast<std::size_t>(ballot.values[0]);
-        if (claim.resources.size() > 1 && index >= 1 && index <= claim.resources.size()) {
-            what = joined({in_quotes(claim.resources[index - 1]), " of ", describe(claim)});
+        if (spec.resources.size() > 1 && index >= 1 && index <= spec.resources.size()) {
+            what = joined({in_quotes(spec.resources[index - 1]), " of ", describe(spec)});
         }
     }
     Failure failure{reason, std::move(what), std::move(nodes)};
@@ -85,33 +85,33 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return failure;
 }
 
-/// Reports an asynchronous call that was never sent; see Window. If the nodes answer the calls ahead of
-/// it, they are not to blame.
-[[nodiscard]] inline Failure not_admitted(const Claim& claim, Verdict verdict, bool nodes_answer = false) {
-    if (verdict == Verdict::cancelled) return Failure{errc::cancelled, describe(claim)};
+/// Reports an asynchronous call that was never sent; see AdmissionWindow. If the nodes answer the calls ahead
+/// of it, they are not to blame.
+[[nodiscard]] inline Failure not_admitted(const LockSpec& spec, Verdict verdict, bool nodes_answer = false) {
+    if (verdict == Verdict::cancelled) return Failure{errc::cancelled, describe(spec)};
     return Failure{nodes_answer ? errc::too_slow : errc::unreachable,
-                   joined({"too many concurrent calls; no request was sent for ", describe(claim)})};
+                   joined({"too many concurrent calls; no request was sent for ", describe(spec)})};
 }
 
 /// Reports an asynchronous call that got a lock, but whose coroutine resumed too late.
-[[nodiscard]] inline Failure seen_too_late(const Claim& claim) {
+[[nodiscard]] inline Failure seen_too_late(const LockSpec& spec) {
     return Failure{errc::too_slow,
-                   joined({"the validity of ", describe(claim), " ended before the coroutine resumed"})};
+                   joined({"the validity of ", describe(spec), " ended before the coroutine resumed"})};
 }
 
-[[nodiscard]] inline Failure listed_too_late(const Claim& claim) {
+[[nodiscard]] inline Failure listed_too_late(const LockSpec& spec) {
     return Failure{errc::too_slow,
-                   joined({"the validity of ", describe(claim), " ended while the will was being written"})};
+                   joined({"the validity of ", describe(spec), " ended while the will was being written"})};
 }
 
 /// Reports a call on a lease that was already released.
-[[nodiscard]] inline Failure unlocked_before(const Claim& claim) {
-    return Failure{errc::lost, joined({describe(claim), " was already unlocked"})};
+[[nodiscard]] inline Failure unlocked_before(const LockSpec& spec) {
+    return Failure{errc::lost, joined({describe(spec), " was already unlocked"})};
 }
 
 /// Reports an extension or a release of a lease that was already lost.
 [[nodiscard]] inline Failure lost_before(const Lease& lease) {
-    const std::string name = describe(*lease.claim);
+    const std::string name = describe(*lease.spec);
     if (!lease.was_revoked()) return Failure{errc::lost, joined({"the validity of ", name, " had ended"})};
     return Failure{errc::lost, joined({"a quorum of the nodes no longer has our lock on ", name})};
 }

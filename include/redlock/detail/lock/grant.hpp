@@ -11,7 +11,6 @@
 #include <utility>
 
 #include "redlock/detail/base/assert.hpp"
-#include "redlock/detail/lock/reader_count.hpp"
 #include "redlock/detail/lock/renewal_state.hpp"
 #include "redlock/detail/lock/will_entry.hpp"
 #include "redlock/detail/nodes/round.hpp"
@@ -19,7 +18,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// The largest fencing counter at which a node still accepts the token's extensions and put-backs (R52). It
+/// The largest fencing counter at which a node still accepts the token's extensions and restores (R52). It
 /// starts at the last fencing token that the acquire reserved. If a rival's failed attempt takes a node's
 /// counter above it, the holder *raises* it: it proposes a larger number, and every extension carries that
 /// number until a quorum has confirmed one. Nobody gets that number as a fencing token.
@@ -59,6 +58,35 @@ class Ceiling {
    private:
     std::atomic<std::int64_t> proposed_{0};
     std::atomic<std::int64_t> confirmed_{0};
+};
+
+/// Counts the readers of this process that use one token. The last to leave releases it (R48). Thread-safe.
+class ReaderCount {
+   public:
+    /// Returns false if the last reader has left.
+    [[nodiscard]] bool join() noexcept { return add_if_above(0, +1); }
+    /// Returns true for the last reader.
+    [[nodiscard]] bool leave() noexcept {
+        REDLOCK_ASSERT(count_ > 0);
+        return count_.fetch_sub(1) == 1;
+    }
+
+    /// These two return true if the reader has left.
+    [[nodiscard]] bool leave_unless_alone() noexcept { return add_if_above(1, -1); }
+    [[nodiscard]] bool leave_if_alone() noexcept {
+        int one = 1;
+        return count_.compare_exchange_strong(one, 0);
+    }
+
+   private:
+    [[nodiscard]] bool add_if_above(int floor, int step) noexcept {
+        int count = count_.load(std::memory_order_relaxed);
+        while (count > floor && !count_.compare_exchange_weak(count, count + step)) {
+        }
+        return count > floor;
+    }
+
+    std::atomic<int> count_{1};
 };
 
 /// What the nodes have granted to a token. A Lease is one holder's use of it: a grant has several leases if

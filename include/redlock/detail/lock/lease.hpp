@@ -20,7 +20,7 @@
 #include "redlock/detail/lock/change_queue.hpp"
 #include "redlock/detail/lock/grant.hpp"
 #include "redlock/detail/lock/renewal_state.hpp"
-#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 #include "redlock/options.hpp"
@@ -38,13 +38,13 @@ enum class Origin : std::uint8_t { granted, passed_on, joined };
 
 /// What a share() makes of a lease.
 struct AsReader final : Counted {
-    explicit AsReader(const Claim& writer) {
-        auto reader = make_ref<Claim>(writer);
+    explicit AsReader(const LockSpec& writer) {
+        auto reader = make_ref<LockSpec>(writer);
         reader->modes.assign(writer.resources.size(), '1');
-        claim = std::move(reader);
+        spec = std::move(reader);
     }
 
-    ClaimPtr claim;
+    LockSpecPtr spec;
     Numbers fences;
 };
 
@@ -55,12 +55,12 @@ class Lease : public RenewalState {
     static constexpr std::int64_t passes_unlimited = std::numeric_limits<std::int64_t>::max();
 
     /// Creates the first lease of a grant.
-    Lease(ClaimPtr what, const GrantPtr& from, std::int64_t passes = 0)
+    Lease(LockSpecPtr what, const GrantPtr& from, std::int64_t passes = 0)
         : Lease{std::move(what), from, Origin::granted, from->granted_at, from->granted_until, passes} {}
 
-    Lease(ClaimPtr what, GrantPtr from, Origin how, TimePoint acquired, TimePoint until,
+    Lease(LockSpecPtr what, GrantPtr from, Origin how, TimePoint acquired, TimePoint until,
           std::int64_t passes = 0)
-        : claim{std::move(what)},
+        : spec{std::move(what)},
           grant{std::move(from)},
           origin{how},
           acquired_at{acquired},
@@ -73,7 +73,7 @@ class Lease : public RenewalState {
 
     // ---- constant ----------------------------------------------------------------------------------
 
-    const ClaimPtr claim;  ///< what the call asked for; see current_claim()
+    const LockSpecPtr spec;  ///< what the call asked for; see current_spec()
     const GrantPtr grant;
     const Origin origin;
     const TimePoint acquired_at;  ///< when this holder got the lease
@@ -113,8 +113,8 @@ class Lease : public RenewalState {
     }
 
     /// Returns the claim with the modes that the nodes may have. They change when a share() begins.
-    [[nodiscard]] const Claim& current_claim() const noexcept {
-        return share_ != Share::none ? *shared_->claim : *claim;
+    [[nodiscard]] const LockSpec& current_spec() const noexcept {
+        return share_ != Share::none ? *shared_->spec : *spec;
     }
 
     [[nodiscard]] LeaseState state() const {
@@ -245,7 +245,7 @@ class Lease : public RenewalState {
         const std::lock_guard lock{mutex_};
         if (!is_valid(now)) return false;
         for (std::size_t i = 0; i < new_fences.size(); ++i) {  // what it has read keeps its fencing token
-            if (claim->has_readers() && claim->modes[i] == '1') new_fences[i] = grant->fences[i];
+            if (spec->has_readers() && spec->modes[i] == '1') new_fences[i] = grant->fences[i];
         }
         shared_->fences = std::move(new_fences);
         share_ = Share::confirmed;
@@ -273,7 +273,7 @@ class Lease : public RenewalState {
     /// Ends this lease and returns a new one, with the same keys, for another call in this process. Returns
     /// null if the lease must be released instead. No extension that may still run on a node may change its
     /// validity.
-    [[nodiscard]] LeasePtr pass_on(const ClaimPtr& next_claim, std::chrono::milliseconds asked_for,
+    [[nodiscard]] LeasePtr pass_on(const LockSpecPtr& next_spec, std::chrono::milliseconds asked_for,
                                    TimePoint now, const Options& options) {
         const std::lock_guard lock{mutex_};
         const bool has_stable_ttl = changes_.is_free() && !was_shortened_;
@@ -281,7 +281,7 @@ class Lease : public RenewalState {
         if (share_ != Share::none || (keep_until && !is_no_later(*keep_until, now))) return nullptr;
         if (!suits(time_until(valid_until_, now), asked_for, options)) return nullptr;
         auto passed =
-            make_ref<Lease>(next_claim, grant, Origin::passed_on, now, valid_until_, passes_left - 1);
+            make_ref<Lease>(next_spec, grant, Origin::passed_on, now, valid_until_, passes_left - 1);
         passed->held_mark_ = held_mark_;  // until it gets its own, so that the count does not dip
         leave_held(LeaseState::released);
         return passed;
@@ -289,12 +289,12 @@ class Lease : public RenewalState {
 
     /// Returns a lease with the same token and validity for another reader in this process, or null. This
     /// lease may have ended.
-    [[nodiscard]] LeasePtr join(const ClaimPtr& own_claim, std::chrono::milliseconds asked_for, TimePoint now,
-                                const Options& options) const {
+    [[nodiscard]] LeasePtr join(const LockSpecPtr& own_spec, std::chrono::milliseconds asked_for,
+                                TimePoint now, const Options& options) const {
         const bool is_recent = grant->age(now) < options.pass_limit;
         if (!is_recent || grant->is_revoked()) return nullptr;
         if (!suits(time_until(grant->granted_until, now), asked_for, options)) return nullptr;
-        auto joined = make_ref<Lease>(own_claim, grant, Origin::joined, now, grant->granted_until);
+        auto joined = make_ref<Lease>(own_spec, grant, Origin::joined, now, grant->granted_until);
         return grant->readers.join() ? joined : nullptr;
     }
 
@@ -339,7 +339,7 @@ class Lease : public RenewalState {
     }
 
     /// Returns false once the lease has ended, and while a share() decides what the nodes have.
-    [[nodiscard]] bool may_put_back(TimePoint now) const {
+    [[nodiscard]] bool may_restore(TimePoint now) const {
         const std::lock_guard lock{mutex_};
         return is_valid(now) && share_ != Share::pending;
     }

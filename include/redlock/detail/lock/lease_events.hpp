@@ -20,7 +20,7 @@ struct LeaseEvents {
     /// A connected node has not granted an extension that no quorum has confirmed yet. Driver only.
     virtual void on_extension_refused(Grant& /*grant*/) noexcept {}
     /// The token is lost, and with it all its leases. Driver only.
-    virtual void on_revoked(const Claim& /*claim*/, const Grant& /*grant*/) noexcept {}
+    virtual void on_revoked(const LockSpec& /*spec*/, const Grant& /*grant*/) noexcept {}
     /// An extension has shortened the lease, or a share() has ended.
     virtual void on_lease_cut_short(Lease& /*lease*/) {}
     /// The lease was handed over, or its release was submitted. Later requests follow that release.

@@ -32,13 +32,13 @@
 namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Returns the claim for one permit of a pool.
-[[nodiscard]] inline ClaimPtr permit_claim(const ClaimPtr& pool, std::size_t number) {
-    auto claim = make_ref<Claim>(*pool);
-    claim->resources.front() = permit_name(pool->resources.front(), number);
-    claim->permits = 0;
-    claim->pool = pool;
-    claim->permit = number;
-    return claim;
+[[nodiscard]] inline LockSpecPtr permit_spec(const LockSpecPtr& pool, std::size_t number) {
+    auto spec = make_ref<LockSpec>(*pool);
+    spec->resources.front() = permit_name(pool->resources.front(), number);
+    spec->permits = 0;
+    spec->pool = pool;
+    spec->permit = number;
+    return spec;
 }
 
 /// Thread-safe.
@@ -50,7 +50,7 @@ class Permits {
 
     /// Makes one attempt, like Algorithm::acquire(). If the first permit is held, it asks which are free, and
     /// tries those.
-    Task<Result<LeasePtr>> acquire(ClaimPtr pool, Attempt attempt, AttemptTiming& timing, Call* call,
+    Task<Result<LeasePtr>> acquire(LockSpecPtr pool, Attempt attempt, AttemptTiming& timing, Call* call,
                                    RoundPtr* failed_round = nullptr) {
         const Pools::Visit visit{pools_, *pool};
         const bool is_last_of_call = attempt.is_last;
@@ -95,7 +95,7 @@ class Permits {
             attempt.arbiter = has_met_contender && !is_last_of_call ? pick_arbiter(*pool) : std::nullopt;
             result = co_await ask_for(pool, permit, attempt, rest, call, failed);
             REDLOCK_MARK("late_permit_of_last_attempt",
-                         result && attempt.waits_out_stalls && is_last_of_call &&
+                         result && attempt.uses_long_timeout && is_last_of_call &&
                              timing.took + (scheduler_.now() - now) >
                                  scheduler_.deadlines().attempt_time(2, attempt.patience()));
             if (result || result.error() == errc::cancelled) co_return result;
@@ -116,14 +116,14 @@ class Permits {
     };
 
     /// Asks for a permit that Pools has chosen. It stays in use only if it is granted.
-    Task<Result<LeasePtr>> ask_for(const ClaimPtr& pool, std::size_t permit, const Attempt& attempt,
+    Task<Result<LeasePtr>> ask_for(const LockSpecPtr& pool, std::size_t permit, const Attempt& attempt,
                                    AttemptTiming& timing, Call* call, RoundPtr& failed) {
         std::optional<errc> reason = errc::unknown;  // stays if memory runs out
         const ScopeExit give_back{[&] {
             if (reason) pools_.give_back(*pool, permit, reason == errc::contended);
         }};
         Result<LeasePtr> result =
-            co_await algorithm_.acquire(permit_claim(pool, permit), attempt, timing, call, &failed);
+            co_await algorithm_.acquire(permit_spec(pool, permit), attempt, timing, call, &failed);
         reason = result ? std::nullopt : std::optional{result.error().code()};
         co_return result;
     }
@@ -131,8 +131,8 @@ class Permits {
     /// Chooses among the `free` permits, after the round for `last` has failed. Of the contenders that have
     /// split it, the one with the first node asks for it again and the others do not, so two do not meet
     /// twice.
-    [[nodiscard]] std::size_t choose_next(const Claim& pool, std::vector<std::size_t> free, std::size_t last,
-                                          const Round& failed) {
+    [[nodiscard]] std::size_t choose_next(const LockSpec& pool, std::vector<std::size_t> free,
+                                          std::size_t last, const Round& failed) {
         const double fraction = scheduler_.context().random_fraction();
         if (failed.tally.granted() > 0 && drop_equal(free, last) > 0) {
             const auto first = std::find_if(failed.ballots.begin(), failed.ballots.end(),
@@ -144,12 +144,12 @@ class Permits {
         return pools_.choose_among(pool, free, fraction);
     }
 
-    [[nodiscard]] std::optional<std::size_t> pick_arbiter(const Claim& pool) {
+    [[nodiscard]] std::optional<std::size_t> pick_arbiter(const LockSpec& pool) {
         return scheduler_.nodes().pick_arbiter(pool.resources.front(), std::vector<bool>(scheduler_.size()));
     }
 
     /// Returns the query that is in progress, or else a new one. It resumes `answered` when it ends.
-    [[nodiscard]] Ref<VacancyQuery> join_query(const ClaimPtr& pool, Patience patience,
+    [[nodiscard]] Ref<VacancyQuery> join_query(const LockSpecPtr& pool, Patience patience,
                                                const SuspendedPtr& answered) {
         REDLOCK_ASSERT(scheduler_.is_driver());
         auto entry = queries_.find(*pool);
@@ -163,7 +163,7 @@ class Permits {
         return entry->second;
     }
 
-    Task<> finish_query(ClaimPtr pool, Ref<VacancyQuery> query) {
+    Task<> finish_query(LockSpecPtr pool, Ref<VacancyQuery> query) {
         const Verdict verdict = co_await scheduler_.verdict_of(query->round, nullptr);
         REDLOCK_ASSERT(scheduler_.is_driver());
         const auto entry = queries_.find(*pool);
@@ -175,13 +175,13 @@ class Permits {
         for (const auto& call : query->calls) scheduler_.resume(*call);
     }
 
-    [[nodiscard]] Failure failure_of(errc reason, const Claim& pool, const Round& round) const {
+    [[nodiscard]] Failure failure_of(errc reason, const LockSpec& pool, const Round& round) const {
         return advised(
             scheduler_, round,
             attempt_failure(reason, pool, round.ballots, scheduler_.nodes().reports(round.ballots)));
     }
 
-    [[nodiscard]] static Failure all_held(const Claim& pool, const Failure& first) {
+    [[nodiscard]] static Failure all_held(const LockSpec& pool, const Failure& first) {
         Failure failure{errc::contended, describe(pool), first.nodes()};
         failure.set_attempts(1);
         return failure;
@@ -191,7 +191,7 @@ class Permits {
     RoundFactory& rounds_;
     Algorithm<>& algorithm_;
     Pools& pools_;
-    std::map<ClaimName, Ref<VacancyQuery>, ByClaimName> queries_;  ///< driver only: those in progress
+    std::map<SpecName, Ref<VacancyQuery>, BySpecName> queries_;  ///< driver only: those in progress
 };
 
 }}}  // namespace redlock::detail

@@ -17,7 +17,7 @@
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/hash.hpp"
 #include "redlock/detail/base/loops.hpp"
-#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/detail/protocol/vacancies.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
@@ -29,18 +29,18 @@ class Pools {
     /// Keeps what is known about a pool. Call choose() only meanwhile. For any other claim it does nothing.
     class Visit {
        public:
-        Visit(Pools& pools, const Claim& claim) : pools_{pools}, claim_{claim} {
-            if (claim.permits != 0) pools.enter(claim);
+        Visit(Pools& pools, const LockSpec& spec) : pools_{pools}, spec_{spec} {
+            if (spec.permits != 0) pools.enter(spec);
         }
         Visit(const Visit&) = delete;
         Visit& operator=(const Visit&) = delete;
         ~Visit() {
-            if (claim_.permits != 0) pools_.leave(claim_);
+            if (spec_.permits != 0) pools_.leave(spec_);
         }
 
        private:
         Pools& pools_;
-        const Claim& claim_;
+        const LockSpec& spec_;
     };
 
     struct Choice {
@@ -51,40 +51,40 @@ class Pools {
     /// Chooses a permit, and counts it as used until give_back(). It prefers the one that the nodes have
     /// `named` as free, and then the one that this process released last. `fraction` (0 to 1) picks among
     /// equals.
-    [[nodiscard]] Choice choose(const Claim& claim, std::optional<std::size_t> named, double fraction) {
+    [[nodiscard]] Choice choose(const LockSpec& spec, std::optional<std::size_t> named, double fraction) {
         const std::lock_guard lock{mutex_};
-        Pool& pool = *find(claim);
-        if (named && *named < claim.permits && pool.permits[*named].users == 0 &&
+        Pool& pool = *find(spec);
+        if (named && *named < spec.permits && pool.permits[*named].users == 0 &&
             !pool.permits[*named].is_spared)
             return {pool.use(*named)};
-        const std::size_t hint = std::exchange(hint_of(claim), 0);
-        if (hint != 0 && hint <= claim.permits && pool.permits[hint - 1].seems_free())
+        const std::size_t hint = std::exchange(hint_of(spec), 0);
+        if (hint != 0 && hint <= spec.permits && pool.permits[hint - 1].seems_free())
             return {pool.use(hint - 1)};
         const bool is_blind = pool.free == 0;
-        return {pool.use_best(claim.permits, fraction, [](std::size_t i) { return i; }), is_blind};
+        return {pool.use_best(spec.permits, fraction, [](std::size_t i) { return i; }), is_blind};
     }
 
     /// Like choose(), among some permits.
-    [[nodiscard]] std::size_t choose_among(const Claim& claim, std::span<const std::size_t> some,
+    [[nodiscard]] std::size_t choose_among(const LockSpec& spec, std::span<const std::size_t> some,
                                            double fraction) {
         const std::lock_guard lock{mutex_};
-        return find(claim)->use_best(some.size(), fraction, [&](std::size_t i) { return some[i]; });
+        return find(spec)->use_best(some.size(), fraction, [&](std::size_t i) { return some[i]; });
     }
 
     /// Call it if the attempt for a permit has failed.
-    void give_back(const Claim& claim, std::size_t permit, bool is_taken) noexcept {
+    void give_back(const LockSpec& spec, std::size_t permit, bool is_taken) noexcept {
         const std::lock_guard lock{mutex_};
-        end_use(claim, permit, is_taken);
+        end_use(spec, permit, is_taken);
     }
 
-    void on_released(const Claim& permit) noexcept {
+    void on_released(const LockSpec& permit) noexcept {
         const std::lock_guard lock{mutex_};
         hint_of(*permit.pool) = permit.permit + 1;
         end_use(*permit.pool, permit.permit, false);
     }
 
     /// No call of this process hurries to take this permit, until the nodes have said that it is free.
-    void leave_to_pollers(const Claim& permit) noexcept {
+    void leave_to_pollers(const LockSpec& permit) noexcept {
         const std::lock_guard lock{mutex_};
         if (Pool* const pool = find(*permit.pool)) pool->set_taken(permit.permit, true);
     }
@@ -92,10 +92,10 @@ class Pools {
     /// From now on exactly the permits of these head starts are left to rivals (R74). Once a release has
     /// notified a rival, its permit also counts as taken.
     template <class HeadStarts>
-    void spare(const Claim& claim, const HeadStarts& given) noexcept {
-        if (claim.permits == 0) return;
+    void spare(const LockSpec& spec, const HeadStarts& given) noexcept {
+        if (spec.permits == 0) return;
         const std::lock_guard lock{mutex_};
-        Pool* const pool = find(claim);
+        Pool* const pool = find(spec);
         if (pool == nullptr) return;
         for (std::size_t i = 0; pool->spared > 0; ++i)
             pool->set(i, {pool->permits[i].users, pool->permits[i].is_taken, false});
@@ -106,30 +106,30 @@ class Pools {
     }
 
     /// Call it during a visit.
-    void drop_spared(const Claim& claim, std::vector<std::size_t>& permits) noexcept {
+    void drop_spared(const LockSpec& spec, std::vector<std::size_t>& permits) noexcept {
         const std::lock_guard lock{mutex_};
-        const Pool& pool = *find(claim);
+        const Pool& pool = *find(spec);
         drop_if(permits, [&](std::size_t each) { return pool.permits[each].is_spared; });
     }
 
     /// Takes the answers to a vacancies_command(). Without any, all permits count as not taken.
-    void note_vacancies(const Claim& claim, const Ballots& ballots) noexcept {
+    void note_vacancies(const LockSpec& spec, const Ballots& ballots) noexcept {
         const std::lock_guard lock{mutex_};
-        Pool* const pool = find(claim);
-        for (std::size_t i = 0; pool != nullptr && i < claim.permits; ++i) {
+        Pool* const pool = find(spec);
+        for (std::size_t i = 0; pool != nullptr && i < spec.permits; ++i) {
             const auto has_key = [&](const Ballot& ballot) {
-                return lists_permits(ballot, claim.permits) && ballot.values[1 + i] != 0;
+                return lists_permits(ballot, spec.permits) && ballot.values[1 + i] != 0;
             };
             pool->set_taken(i, any_of(ballots, has_key));
         }
     }
 
     /// Returns how many permits seem free.
-    [[nodiscard]] std::size_t free_count(const Claim& claim) const noexcept {
-        if (claim.permits == 0) return 0;
+    [[nodiscard]] std::size_t free_count(const LockSpec& spec) const noexcept {
+        if (spec.permits == 0) return 0;
         const std::lock_guard lock{mutex_};
-        const auto entry = pools_.find(claim);
-        return entry != pools_.end() ? entry->second.free : claim.permits;
+        const auto entry = pools_.find(spec);
+        return entry != pools_.end() ? entry->second.free : spec.permits;
     }
 
    private:
@@ -191,31 +191,31 @@ class Pools {
         }
     };
 
-    void enter(const Claim& claim) {
+    void enter(const LockSpec& spec) {
         const std::lock_guard lock{mutex_};
-        Pool* pool = find(claim);
-        if (pool == nullptr) pool = &pools_.try_emplace(claim.name(), claim.permits).first->second;
+        Pool* pool = find(spec);
+        if (pool == nullptr) pool = &pools_.try_emplace(spec.name(), spec.permits).first->second;
         ++pool->uses;
     }
 
-    void leave(const Claim& claim) noexcept {
+    void leave(const LockSpec& spec) noexcept {
         const std::lock_guard lock{mutex_};
-        const auto entry = pools_.find(claim);
+        const auto entry = pools_.find(spec);
         REDLOCK_ASSERT(entry != pools_.end() && entry->second.has_true_counts());
         if (--entry->second.uses == 0) pools_.erase(entry);
     }
 
     // The rest requires the mutex.
 
-    [[nodiscard]] Pool* find(const Claim& claim) noexcept {
+    [[nodiscard]] Pool* find(const LockSpec& spec) noexcept {
         REDLOCK_ASSERT(is_locked(mutex_));
-        const auto entry = pools_.find(claim);
+        const auto entry = pools_.find(spec);
         return entry != pools_.end() ? &entry->second : nullptr;
     }
 
-    void end_use(const Claim& claim, std::size_t permit, bool is_taken) noexcept {
+    void end_use(const LockSpec& spec, std::size_t permit, bool is_taken) noexcept {
         REDLOCK_ASSERT(is_locked(mutex_));
-        const auto entry = pools_.find(claim);
+        const auto entry = pools_.find(spec);
         if (entry == pools_.end()) return;
         Pool& pool = entry->second;
         pool.set(permit,
@@ -224,12 +224,12 @@ class Pools {
     }
 
     /// A hint outlasts its pool's entry. Pools may share one, which then costs them a round trip.
-    [[nodiscard]] std::size_t& hint_of(const Claim& claim) noexcept {
-        return hints_[as_size(hash_of(claim.resources.front()) % hints_.size())];
+    [[nodiscard]] std::size_t& hint_of(const LockSpec& spec) noexcept {
+        return hints_[as_size(hash_of(spec.resources.front()) % hints_.size())];
     }
 
     mutable std::mutex mutex_;
-    std::map<ClaimName, Pool, ByClaimName> pools_;
+    std::map<SpecName, Pool, BySpecName> pools_;
     std::array<std::size_t, 61> hints_{};  ///< the last released permit plus one, or 0
 };
 

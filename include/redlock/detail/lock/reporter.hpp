@@ -17,7 +17,7 @@
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/nodes/context.hpp"
 #include "redlock/detail/nodes/event_queue.hpp"
-#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 #include "redlock/events.hpp"
@@ -38,23 +38,23 @@ class Reporter {
 
     /// Runs a task that acquires or adopts a lock, and reports its result.
     template <class = Lazy>
-    Task<Acquired> observe(ClaimPtr claim, AcquiredEvent::Way way, Task<Acquired> task) const {
+    Task<Acquired> observe(LockSpecPtr spec, AcquiredEvent::Way way, Task<Acquired> task) const {
         const TimePoint began = context_.now();
         try {
             Acquired result = co_await task;
-            result ? on_acquired(**result, way, began) : on_not_acquired(claim, &result.error(), began);
+            result ? on_acquired(**result, way, began) : on_not_acquired(spec, &result.error(), began);
             co_return result;
         } catch (...) {
-            on_not_acquired(claim, nullptr, began);
+            on_not_acquired(spec, nullptr, began);
             throw;
         }
     }
 
     /// Driver only.
-    void on_attempt(const ClaimPtr& claim, const Ballots& ballots, std::optional<errc> failure,
+    void on_attempt(const LockSpecPtr& spec, const Ballots& ballots, std::optional<errc> failure,
                     std::chrono::nanoseconds took) const noexcept {
         REDLOCK_ASSERT(scheduler_.is_driver());
-        post(&Observer::on_attempt, claim, [&](AttemptEvent& event) {
+        post(&Observer::on_attempt, spec, [&](AttemptEvent& event) {
             event.failure = failure;
             event.nodes = scheduler_.reports(ballots);
             event.took = in_us(took);
@@ -66,14 +66,14 @@ class Reporter {
     }
 
     /// The call counts as waiting until on_wait_ended().
-    void on_waiting(const ClaimPtr& claim) const noexcept {
+    void on_waiting(const LockSpecPtr& spec) const noexcept {
         queue_->add_waiting(1);
-        post(&Observer::on_waiting, claim, [](const auto& /*event*/) {});
+        post(&Observer::on_waiting, spec, [](const auto& /*event*/) {});
     }
     void on_wait_ended() const noexcept { queue_->add_waiting(-1); }
 
-    void on_notified(const ClaimPtr& claim) const noexcept {
-        post(&Observer::on_notified, claim, [](const auto& /*event*/) {});
+    void on_notified(const LockSpecPtr& spec) const noexcept {
+        post(&Observer::on_notified, spec, [](const auto& /*event*/) {});
     }
 
     // ---- holding -----------------------------------------------------------------------------------
@@ -149,20 +149,21 @@ class Reporter {
     }
 
     template <class E, class Fill>
-    void post(void (Observer::*function)(const E&), const ClaimPtr& claim, const Fill& fill) const noexcept {
+    void post(void (Observer::*function)(const E&), const LockSpecPtr& spec,
+              const Fill& fill) const noexcept {
         const auto make = [&] {
             E event;
-            event.resources = claim->resources;
-            event.is_shared = claim->only_reads();
+            event.resources = spec->resources;
+            event.is_shared = spec->only_reads();
             fill(event);
             return event;
         };
-        queue_->post(function, make, claim);
+        queue_->post(function, make, spec);
     }
 
     template <class E, class Fill>
     void post(void (Observer::*function)(const E&), const Lease& lease, const Fill& fill) const noexcept {
-        post(function, ClaimPtr{&lease.current_claim()}, fill);
+        post(function, LockSpecPtr{&lease.current_spec()}, fill);
     }
 
     void on_acquired(const Lease& lease, AcquiredEvent::Way way, TimePoint began) const noexcept {
@@ -178,8 +179,8 @@ class Reporter {
     }
 
     /// `failure` is null if the call threw.
-    void on_not_acquired(const ClaimPtr& claim, const Failure* failure, TimePoint began) const noexcept {
-        post(&Observer::on_not_acquired, claim, [&](NotAcquiredEvent& event) {
+    void on_not_acquired(const LockSpecPtr& spec, const Failure* failure, TimePoint began) const noexcept {
+        post(&Observer::on_not_acquired, spec, [&](NotAcquiredEvent& event) {
             event.failure =
                 failure != nullptr ? *failure : Failure{errc::unknown, "the call ended without a result"};
             event.took = in_us(context_.now() - began);

@@ -61,9 +61,9 @@ struct Attempt {
         false;  ///< it follows a split vote, and uses a script so that a denial names the holder
     std::int64_t since_us = never_waited;  ///< only writers that have waited longer keep a reader out
     std::optional<std::size_t> permit{};   ///< the permit to ask for first
-    bool waits_out_stalls = false;         ///< see Patience
+    bool uses_long_timeout = false;        ///< see Patience
 
-    [[nodiscard]] Patience patience() const noexcept { return {ttl, waits_out_stalls}; }
+    [[nodiscard]] Patience patience() const noexcept { return {ttl, uses_long_timeout}; }
 };
 
 /// An attempt's deadlines, and how long it took.
@@ -110,23 +110,23 @@ class RoundFactory {
     void note_fences(const Fences& fences) noexcept { highest_fence_.note(fences); }
 
     /// Until `timing.connect_by`, the round is deferred if a quorum is still connecting.
-    [[nodiscard]] RoundPtr acquire(const Claim& claim, const GrantPtr& grant, const Attempt& attempt,
+    [[nodiscard]] RoundPtr acquire(const LockSpec& spec, const GrantPtr& grant, const Attempt& attempt,
                                    const AttemptTiming& timing) const {
         const Token& token = grant->token;
         const Options& options = context_.options();
         const std::chrono::milliseconds ttl = attempt.ttl;
         const TimePoint started = context_.now();  // [8] before the first byte is sent
-        const std::int64_t wall_us = claim.is_fenced() ? context_.clock().wall_us() : 0;
+        const std::int64_t wall_us = spec.is_fenced() ? context_.clock().wall_us() : 0;
         const std::int64_t proposal = highest_fence_.proposal(wall_us, attempt.tokens_to_reserve);
-        const Fences proposals(claim.counter_count(), proposal);
+        const Fences proposals(spec.counter_count(), proposal);
         const FenceRequest fence{counter_ttl(wall_us), proposals, attempt.tokens_to_reserve};
         // If the arbiter stalls, the next attempt asks another node.
         const auto limit = std::min(attempt.arbiter ? deadlines_.round_time(attempt.patience())
                                                     : deadlines_.limit(attempt.patience()),
                                     validity_of(ttl, {}, options));
         RoundPtr round = context_.make_round(
-            claim.has_readers() ? read_command(claim, token.str(), ttl, fence, attempt.since_us)
-                                : acquire_command(claim, token, ttl, fence, attempt.is_tie_break),
+            spec.has_readers() ? read_command(spec, token.str(), ttl, fence, attempt.since_us)
+                               : acquire_command(spec, token, ttl, fence, attempt.is_tie_break),
             started, first_of(started + limit, timing.latest));
         round->patience = attempt.patience();
         round->arbiter = attempt.arbiter;
@@ -138,11 +138,11 @@ class RoundFactory {
         return round;
     }
 
-    [[nodiscard]] RoundPtr probe(const Claim& claim, const Attempt& attempt, TimePoint deadline) const {
-        const Fences proposals(claim.counter_count(), 0);
+    [[nodiscard]] RoundPtr probe(const LockSpec& spec, const Attempt& attempt, TimePoint deadline) const {
+        const Fences proposals(spec.counter_count(), 0);
         RoundPtr round = context_.make_round(
-            claim.has_readers() ? read_command(claim, "0", {}, {{}, proposals}, attempt.since_us)
-                                : probe_command(claim),
+            spec.has_readers() ? read_command(spec, "0", {}, {{}, proposals}, attempt.since_us)
+                               : probe_command(spec),
             context_.now(), deadline);
         round->wait_for = WaitFor::holder_or_split;
         return round;
@@ -150,10 +150,10 @@ class RoundFactory {
 
     /// Writes the largest fencing values back to the nodes that granted smaller ones. The round is part of
     /// the attempt, and shares its limit.
-    [[nodiscard]] RoundPtr commit(const Claim& claim, const Token& token, const Round& granted,
+    [[nodiscard]] RoundPtr commit(const LockSpec& spec, const Token& token, const Round& granted,
                                   const Fences& fences, bool above = false) const {
-        const auto build = claim.has_readers() ? reader_commit_command : commit_command;
-        Command command = build(claim, token, counter_ttl(), fences, above);
+        const auto build = spec.has_readers() ? reader_commit_command : commit_command;
+        Command command = build(spec, token, counter_ttl(), fences, above);
         RoundPtr commit = context_.make_round(std::move(command), granted.started, granted.limit);
         commit->patience = granted.patience;
         commit->asked_at = context_.now();
@@ -180,9 +180,9 @@ class RoundFactory {
     }
 
     /// Restores the keys until the end of the lease's validity. The caller picks the nodes. Driver only.
-    [[nodiscard]] RoundPtr put_back(const Lease& lease) const {
-        RoundPtr round = hold_round(Command::Kind::put_back, lease, lease.grant->token,
-                                    ttl_for(lease.keys_needed_until()));
+    [[nodiscard]] RoundPtr restore(const Lease& lease) const {
+        RoundPtr round =
+            hold_round(Command::Kind::restore, lease, lease.grant->token, ttl_for(lease.keys_needed_until()));
         round->keys = lease.grant;
         round->wait_for = WaitFor::all;
         round->measures_distance = false;
@@ -192,22 +192,22 @@ class RoundFactory {
     /// Removes what a failed attempt was granted. Waiters for permits are in the queue of every node, so a
     /// notice would make them wake each other over a permit that a bare quorum holds.
     template <class AnyRound = Round>
-    [[nodiscard]] Ref<AnyRound> release(const Claim& claim, const Token& token, Ref<KeyRecords> keys) const {
+    [[nodiscard]] Ref<AnyRound> release(const LockSpec& spec, const Token& token,
+                                        Ref<KeyRecords> keys) const {
         auto round = patient_round<AnyRound>(
-            claim.has_readers() ? leave_command(claim, token) : release_command(claim, token, !claim.pool),
-            {});
+            spec.has_readers() ? leave_command(spec, token) : release_command(spec, token, !spec.pool), {});
         round->keys = std::move(keys);
         return round;
     }
 
     /// If the lease must still last, the nodes keep it for that long (R49).
     [[nodiscard]] RoundPtr release(const Lease& lease) const {
-        const Claim& claim = lease.current_claim();
+        const LockSpec& spec = lease.current_spec();
         std::chrono::milliseconds rest{0};
         if (lease.keep_until) rest = ttl_until(*lease.keep_until);
-        const bool is_plain = !claim.has_readers() && rest.count() == 0;
-        RoundPtr round = patient_round(is_plain ? release_command(claim, lease.grant->token)
-                                                : leave_command(claim, lease.grant->token, rest),
+        const bool is_plain = !spec.has_readers() && rest.count() == 0;
+        RoundPtr round = patient_round(is_plain ? release_command(spec, lease.grant->token)
+                                                : leave_command(spec, lease.grant->token, rest),
                                        patience_for(lease));
         round->keys = lease.grant;
         return round;
@@ -217,7 +217,7 @@ class RoundFactory {
     [[nodiscard]] RoundPtr share(const Lease& lease) const {
         const std::int64_t proposal = highest_fence_.proposal(context_.clock().wall_us(), 1);
         RoundPtr round = patient_round(
-            share_command(*lease.claim, lease.grant->token, counter_ttl(), proposal, lease.ceilings()),
+            share_command(*lease.spec, lease.grant->token, counter_ttl(), proposal, lease.ceilings()),
             patience_for(lease));
         round->keys = lease.grant;
         round->granted_by = lease.grant->summary;
@@ -226,7 +226,7 @@ class RoundFactory {
 
     /// Lets `token` read beside a reader, with its ceiling and until its validity ends.
     [[nodiscard]] RoundPtr copy(const Lease& lease, const Token& token) const {
-        RoundPtr round = hold_round(Command::Kind::put_back, lease, token, ttl_for(lease.valid_until()));
+        RoundPtr round = hold_round(Command::Kind::restore, lease, token, ttl_for(lease.valid_until()));
         round->if_unconnected = IfUnconnected::extend_deadline;
         round->keys = make_ref<KeyRecords>(context_.size());
         return round;
@@ -239,19 +239,19 @@ class RoundFactory {
     }
 
     /// Takes new fencing tokens for a token that another client held.
-    [[nodiscard]] RoundPtr adopt(const Claim& claim, const Token& token,
+    [[nodiscard]] RoundPtr adopt(const LockSpec& spec, const Token& token,
                                  std::chrono::milliseconds ttl) const {
-        const Fences proposals(claim.counter_count(), highest_fence_.proposal(context_.clock().wall_us(), 1));
-        const auto build = claim.has_readers() ? reader_adopt_command : adopt_command;
-        return patient_round(build(claim, token, counter_ttl(), proposals), {ttl});
+        const Fences proposals(spec.counter_count(), highest_fence_.proposal(context_.clock().wall_us(), 1));
+        const auto build = spec.has_readers() ? reader_adopt_command : adopt_command;
+        return patient_round(build(spec, token, counter_ttl(), proposals), {ttl});
     }
 
     /// Builds the first extension of an adopted token.
-    [[nodiscard]] RoundPtr extend_adopted(const Claim& claim, const GrantPtr& grant,
+    [[nodiscard]] RoundPtr extend_adopted(const LockSpec& spec, const GrantPtr& grant,
                                           std::chrono::milliseconds ttl, const Fences& fences) const {
-        const auto build = claim.has_readers() ? reader_hold_command : hold_command;
+        const auto build = spec.has_readers() ? reader_hold_command : hold_command;
         const auto round = patient_round<ExtensionRound>(
-            build(Command::Kind::extend, claim, grant->token, ttl, counter_ttl(), fences, false, 0), {ttl});
+            build(Command::Kind::extend, spec, grant->token, ttl, counter_ttl(), fences, false, 0), {ttl});
         set_extended(*round, grant);
         set_key_lifetime(*round, ttl);
         reconnect_in_time(*round, ttl);
@@ -259,8 +259,8 @@ class RoundFactory {
     }
 
     [[nodiscard]] RoundPtr peek(const std::string& resource) const {
-        const Claim claim{{resource}, context_.options().fence_suffix};
-        RoundPtr round = patient_round(peek_command(claim), {});
+        const LockSpec spec{{resource}, context_.options().fence_suffix};
+        RoundPtr round = patient_round(peek_command(spec), {});
         round->wait_for = WaitFor::all;
         return round;
     }
@@ -277,9 +277,9 @@ class RoundFactory {
     [[nodiscard]] Ref<AnyRound> hold_round(Command::Kind kind, const Lease& lease, const Token& token,
                                            std::chrono::milliseconds ttl, bool exactly = false,
                                            std::int64_t raise_to = 0) const {
-        const Claim& claim = lease.current_claim();
-        const auto build = claim.has_readers() ? reader_hold_command : hold_command;
-        Command command = build(kind, claim, token, ttl, counter_ttl(), lease.ceilings(), exactly, raise_to);
+        const LockSpec& spec = lease.current_spec();
+        const auto build = spec.has_readers() ? reader_hold_command : hold_command;
+        Command command = build(kind, spec, token, ttl, counter_ttl(), lease.ceilings(), exactly, raise_to);
         auto round = patient_round<AnyRound>(std::move(command), patience_for(lease));
         set_key_lifetime(*round, ttl);
         return round;

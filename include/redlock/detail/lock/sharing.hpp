@@ -44,16 +44,16 @@ class Sharing {
     /// is lost: the old tokens may be too low, and other readers may be in (R46). If no quorum can be asked,
     /// nothing is sent.
     Task<Result<void>> share(LeasePtr lease, Call* call) {
-        const Claim& claim = *lease->claim;
-        if (claim.pool)
+        const LockSpec& spec = *lease->spec;
+        if (spec.pool)
             co_return Failure{errc::invalid_argument,
-                              joined({describe(claim), " is a permit, which cannot be shared"})};
-        if (claim.only_reads()) {
+                              joined({describe(spec), " is a permit, which cannot be shared"})};
+        if (spec.only_reads()) {
             const bool is_held = lease->is_valid_at(scheduler_.now());
             co_return extender_.unsent(is_held ? ChangeStart::needless : ChangeStart::over, *lease);
         }
-        Slot slot = Slot::for_lease(scheduler_, call, Lane::extensions, lease->valid_until(), claim);
-        if (co_await slot == Verdict::cancelled) co_return Failure{errc::cancelled, describe(claim)};
+        Slot slot = Slot::for_lease(scheduler_, call, Lane::extensions, lease->valid_until(), spec);
+        if (co_await slot == Verdict::cancelled) co_return Failure{errc::cancelled, describe(spec)};
         const TimePoint asked = scheduler_.now();
         Change change{rounds_.end_of(asked, rounds_.patience_for(*lease))};
         const auto begin = [&] { return lease->begin_change(change, scheduler_.now()); };
@@ -63,7 +63,7 @@ class Sharing {
 
         // A cancelled round would cost the lease, so from here on the call runs to its end.
         const ChangeGuard guard{scheduler_, *lease};
-        const auto as_reader = make_ref<AsReader>(claim);
+        const auto as_reader = make_ref<AsReader>(spec);
         std::optional<Result<void>> unsent = co_await prepare(lease, change.deadline);
         if (lease->was_revoked()) extender_.report_if_lost(*lease);
         if (unsent) co_return *std::move(unsent);
@@ -72,20 +72,20 @@ class Sharing {
         RoundPtr round = rounds_.share(*lease);
         const RoundPtr first = round;
         const Verdict verdict = co_await scheduler_.verdict_of(round, nullptr);
-        Fences fences = agreed_fences(round->ballots, claim.counter_count());
-        if (needs_commit(verdict, claim, fences))
-            co_await commit_largest(scheduler_, rounds_, *as_reader->claim, lease->grant->token, round,
-                                    fences, nullptr);
+        Fences fences = agreed_fences(round->ballots, spec.counter_count());
+        if (needs_commit(verdict, spec, fences))
+            co_await commit_largest(scheduler_, rounds_, *as_reader->spec, lease->grant->token, round, fences,
+                                    nullptr);
         rounds_.note_fences(fences);
 
         const auto if_unknown = lease->is_valid_at(scheduler_.now()) ? IfUnknown::revoke : IfUnknown::keep;
-        const Result<void> result = extender_.apply_verdict(claim, *lease->grant, *round, if_unknown);
+        const Result<void> result = extender_.apply_verdict(spec, *lease->grant, *round, if_unknown);
         if (!result) lease->note_failure(std::make_shared<const Failure>(result.error()));
         const bool is_shared = result && lease->confirm_share(std::move(fences), scheduler_.now());
         events_.on_lease_cut_short(*lease);
         if (!is_shared) {
             extender_.report_if_lost(*lease);
-            co_return Failure{errc::lost, joined({describe(claim), " could not be shared"}),
+            co_return Failure{errc::lost, joined({describe(spec), " could not be shared"}),
                               scheduler_.reports(round->ballots)};
         }
         if (reporter_) reporter_->on_shared(*lease, asked);
@@ -110,12 +110,12 @@ class Sharing {
         if (is_copied || round->tally.denied() > 0) {
             const RoundPtr check = rounds_.confirm(*lease);
             co_await scheduler_.verdict_of(check, nullptr);
-            if (!extender_.apply_verdict(*lease->claim, *lease->grant, *check)) is_copied = false;
+            if (!extender_.apply_verdict(*lease->spec, *lease->grant, *check)) is_copied = false;
         }
         const TimePoint now = scheduler_.now();
         const LeaseState before =
             is_copied || lease->was_revoked() ? lease->begin_release(now) : LeaseState::released;
-        if (before != LeaseState::held) scheduler_.submit(rounds_.release(*lease->claim, own, round->keys));
+        if (before != LeaseState::held) scheduler_.submit(rounds_.release(*lease->spec, own, round->keys));
         if (before == LeaseState::released) co_return std::nullopt;
         if (!lease->has_left_token()) {  // the others have left meanwhile
             scheduler_.submit(rounds_.release(*lease));
@@ -140,23 +140,23 @@ class Sharing {
         const TimePoint began = scheduler_.now();
         // The second read finds the end of a connection behind its unread replies (R57).
         for (int read = 0; read < 2; ++read) co_await scheduler_.after_io();
-        if (lease->current_claim().only_reads()) co_return Result<void>{};
+        if (lease->current_spec().only_reads()) co_return Result<void>{};
         co_await scheduler_.connections_until(began + scheduler_.options().connect_timeout, nullptr);
         const RoundPtr round = rounds_.confirm(*lease);
         round->deadline = first_of(round->deadline, deadline + (scheduler_.now() - began));
         exclude_non_voters(*round);
         bool is_sure = round->tally.pending() == scheduler_.size() && round->raise_to == 0;
         for (std::size_t i = 0; i < scheduler_.size(); ++i)
-            is_sure = is_sure && !lease->grant->presence.has_said_no(i);
+            is_sure = is_sure && !lease->grant->acks.has_said_no(i);
         if (is_sure) co_return std::nullopt;
         if (round->tally.may_reach_quorum()) {
             co_await scheduler_.verdict_of(round, nullptr);
-            Result<void> confirmed = extender_.apply_verdict(*lease->claim, *lease->grant, *round);
+            Result<void> confirmed = extender_.apply_verdict(*lease->spec, *lease->grant, *round);
             if (confirmed) co_return std::nullopt;
             if (confirmed.error() == errc::lost) co_return confirmed;
         }
         co_return Result<void>{Failure{errc::unreachable,
-                                       joined({describe(*lease->claim), " was not shared, and still writes"}),
+                                       joined({describe(*lease->spec), " was not shared, and still writes"}),
                                        scheduler_.nodes().reports(round->ballots)}};
     }
 
@@ -172,11 +172,11 @@ class Sharing {
         }
     }
 
-    /// A node that has not run the share still has the writer's key, which a put-back replaces.
+    /// A node that has not run the share still has the writer's key, which a restore replaces.
     static void note_missed(const Lease& lease, const Round& share) noexcept {
         for (std::size_t i = 0; i < share.ballots.size(); ++i) {
             const Vote vote = share.ballots[i].vote;
-            if (vote != Vote::granted && vote != Vote::pending) lease.grant->presence.on_no(i, share.started);
+            if (vote != Vote::granted && vote != Vote::pending) lease.grant->acks.on_no(i, share.started);
         }
     }
 

@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "redlock/detail/base/ref.hpp"
-#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/events.hpp"
 #include "redlock/fwd.hpp"
 
@@ -24,13 +24,13 @@ class WillWriter : public Counted {
    public:
     using Refusal = std::optional<NotCoveredEvent::Reason>;
     /// Says where a lock is listed, or is 0. Only the writer reads and changes it.
-    using Place = std::uint32_t;
+    using SlotId = std::uint32_t;
 
     /// Lists all resources or none. Does nothing if the lock has a place.
-    [[nodiscard]] virtual Refusal add(Place& place, const Claim& claim, const Token& token,
+    [[nodiscard]] virtual Refusal add(SlotId& id, const LockSpec& spec, const Token& token,
                                       std::span<const std::int64_t> fences) noexcept = 0;
-    virtual void raise(const Place& place, std::int64_t ceiling) noexcept = 0;
-    virtual void erase(Place& place) noexcept = 0;
+    virtual void raise(const SlotId& id, std::int64_t ceiling) noexcept = 0;
+    virtual void erase(SlotId& id) noexcept = 0;
     /// Returns when the file has all changes so far. Call it after add(), outside the engine and with no
     /// mutex.
     virtual void save() noexcept = 0;
@@ -47,24 +47,24 @@ class WillEntry {
     ~WillEntry() { erase(); }
 
     /// Call it before the lease is shared. Any thread may call the other functions.
-    [[nodiscard]] WillWriter::Refusal write(const Ref<WillWriter>& will, const Claim& claim,
+    [[nodiscard]] WillWriter::Refusal write(const Ref<WillWriter>& will, const LockSpec& spec,
                                             const Token& token,
                                             std::span<const std::int64_t> fences) noexcept {
         if (!will_) will_ = will;
-        return will_->add(place_, claim, token, fences);
+        return will_->add(id_, spec, token, fences);
     }
 
     void raise(std::int64_t ceiling) noexcept {
-        if (will_ && ceiling != 0) will_->raise(place_, ceiling);
+        if (will_ && ceiling != 0) will_->raise(id_, ceiling);
     }
 
     void erase() noexcept {
-        if (will_) will_->erase(place_);
+        if (will_) will_->erase(id_);
     }
 
    private:
     Ref<WillWriter> will_;
-    WillWriter::Place place_ = 0;
+    WillWriter::SlotId id_ = 0;
 };
 
 }  // namespace detail

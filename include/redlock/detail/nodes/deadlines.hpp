@@ -15,11 +15,11 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/base/times.hpp"
 #include "redlock/detail/nodes/context.hpp"
-#include "redlock/detail/nodes/lateness.hpp"
 #include "redlock/detail/nodes/node.hpp"
 #include "redlock/detail/nodes/nodes_events.hpp"
 #include "redlock/detail/nodes/patience.hpp"
 #include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/nodes/slow_quorum.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
@@ -30,9 +30,9 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 class Deadlines {
    public:
     Deadlines(const Context& context, const std::vector<Node>& nodes, NodesEvents& events)
-        : lateness{context, nodes}, context_{context}, nodes_{nodes}, events_{events} {}
+        : slow_quorum{context, nodes}, context_{context}, nodes_{nodes}, events_{events} {}
 
-    Lateness lateness;
+    SlowQuorumEstimate slow_quorum;
 
     // ---- for any thread ----------------------------------------------------------------------------
 
@@ -47,7 +47,7 @@ class Deadlines {
 
     /// Returns the longest time that a round may wait.
     [[nodiscard]] std::chrono::nanoseconds limit(Patience patience) const noexcept {
-        return patience.for_quorum(std::max(longest_round_trip(), lateness.round_trip()), options());
+        return patience.for_quorum(std::max(longest_round_trip(), slow_quorum.round_trip()), options());
     }
 
     /// Returns the time that a round may need on healthy nodes.
@@ -106,7 +106,7 @@ class Deadlines {
     void wait_for_quorum(Round& round, std::chrono::nanoseconds least_trip = {}) {
         const bool follows_quorum = round.command.kind() == Command::Kind::commit;
         if (!may_be_shortened(round) || follows_quorum || round.tally.answered() >= quorum()) return;
-        lateness.forget_if_due(round.started);
+        slow_quorum.forget_if_due(round.started);
         const auto patience_at = [&](std::chrono::nanoseconds trip) {
             return round.patience->for_quorum(std::max(trip, least_trip), options());
         };
@@ -132,14 +132,14 @@ class Deadlines {
     void prolong(Round& round, TimePoint now) {
         if (!round.patience || round.arbiter || round.tally.answered() >= quorum()) return;
         const auto is_repeated = [](const Ballot& ballot) {
-            return ballot.was_cut && ballot.vote == Vote::pending;
+            return ballot.lost_connection && ballot.vote == Vote::pending;
         };
         if (round.repeat_until && any_of(round.ballots, is_repeated)) {
             round.limit = *round.repeat_until + round.held_up;
             return events_.on_new_deadline(round, round.limit);
         }
-        lateness.on_late(round, round_trip(), now);
-        if (lateness.round_trip().count() > 0) wait_for_quorum(round, lateness.round_trip());
+        slow_quorum.on_late(round, round_trip(), now);
+        if (slow_quorum.round_trip().count() > 0) wait_for_quorum(round, slow_quorum.round_trip());
     }
 
     /// A quorum has said yes or no, but that may not decide the round.
@@ -180,11 +180,11 @@ class Deadlines {
     [[nodiscard]] LimitedBy limited_by(const Round& round) const noexcept {
         const Patience& patience = *round.patience;
         const auto waited = std::chrono::ceil<std::chrono::milliseconds>(round.deadline - round.timed_from());
-        const auto trip = std::max(round_trip(), lateness.round_trip());
+        const auto trip = std::max(round_trip(), slow_quorum.round_trip());
         if (waited >= patience.for_quorum(trip, options()))
             return patience.limited_by(waited, trip, options());
         if (!has_passed(round.limit, round.deadline)) return LimitedBy::outage;
-        const bool is_waiter = patience.waits_out_stalls && round.command.kind() != Command::Kind::extend;
+        const bool is_waiter = patience.uses_long_timeout && round.command.kind() != Command::Kind::extend;
         return is_waiter ? LimitedBy::wait : LimitedBy::call;
     }
 

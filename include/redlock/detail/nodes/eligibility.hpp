@@ -144,7 +144,7 @@ class Eligibility {
     /// See server_of().
     [[nodiscard]] std::uint64_t server() const noexcept { return is_unknown_ ? 0 : server_; }
 
-    /// Returns true if quarantine() applies to this command. A put-back needs only a known server (R58).
+    /// Returns true if quarantine() applies to this command. A restore needs only a known server (R58).
     [[nodiscard]] bool applies_to(const CommandTraits& traits) const noexcept {
         return traits.obeys_quarantine || (traits.makes_keys && !is_identified_);
     }

@@ -21,7 +21,7 @@
 #include "redlock/detail/base/ignore_exceptions.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/threads.hpp"
-#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/events.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
@@ -84,12 +84,12 @@ class EventQueue final : public Counted {
     // ---- delivery -----------------------------------------------------------------------------------
 
     /// Queues a call of `function` with the event that `make` returns. A ResourceEvent refers to the names in
-    /// `claim`, and goes to its observer too. If the queue is full or memory runs out, the event counts as
+    /// `spec`, and goes to its observer too. If the queue is full or memory runs out, the event counts as
     /// missed.
     template <class E, class Make>
-    void post(void (Observer::*function)(const E&), const Make& make, ClaimPtr claim = nullptr) noexcept {
+    void post(void (Observer::*function)(const E&), const Make& make, LockSpecPtr spec = nullptr) noexcept {
         try {
-            enqueue(Delivery{new Typed<E>{function, make(), std::move(claim)}});
+            enqueue(Delivery{new Typed<E>{function, make(), std::move(spec)}});
         } catch (const std::exception&) {
             const std::lock_guard lock{mutex_};
             ++missed_;
@@ -111,7 +111,7 @@ class EventQueue final : public Counted {
    private:
     /// One event on its way to the observers.
     struct Queued {
-        explicit Queued(ClaimPtr of) noexcept : claim{std::move(of)} {}
+        explicit Queued(LockSpecPtr of) noexcept : spec{std::move(of)} {}
         Queued(const Queued&) = delete;
         Queued& operator=(const Queued&) = delete;
         virtual ~Queued() = default;
@@ -119,7 +119,7 @@ class EventQueue final : public Counted {
         [[nodiscard]] virtual Event& event() noexcept = 0;
         virtual void deliver_to(Observer& observer) const = 0;
 
-        const ClaimPtr claim;  ///< may be null
+        const LockSpecPtr spec;  ///< may be null
     };
     using Delivery = std::unique_ptr<Queued>;
 
@@ -127,7 +127,7 @@ class EventQueue final : public Counted {
     struct Typed final : Queued {
         using Function = void (Observer::*)(const E&);
 
-        Typed(Function which, E&& what, ClaimPtr of)
+        Typed(Function which, E&& what, LockSpecPtr of)
             : Queued{std::move(of)}, function{which}, value{std::move(what)} {}
 
         [[nodiscard]] Event& event() noexcept override { return value; }
@@ -186,10 +186,9 @@ class EventQueue final : public Counted {
             const auto status = missed.count > 0 || is_status_due() ? take_status() : std::nullopt;
             lock.unlock();
             for (const Delivery& delivery : batch) {
-                const Claim* const claim = delivery->claim.get();
+                const LockSpec* const spec = delivery->spec.get();
                 deliver([&](Observer& observer) { delivery->deliver_to(observer); });
-                if (claim && claim->observer)
-                    ignore_exceptions([&] { delivery->deliver_to(*claim->observer); });
+                if (spec && spec->observer) ignore_exceptions([&] { delivery->deliver_to(*spec->observer); });
             }
             batch.clear();
             if (missed.count > 0) deliver([&](Observer& observer) { observer.on_missed(missed); });

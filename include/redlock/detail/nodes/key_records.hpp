@@ -12,7 +12,7 @@
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
-#include "redlock/detail/nodes/presence.hpp"
+#include "redlock/detail/nodes/key_acks.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
@@ -28,7 +28,7 @@ struct RoundSummary final : Counted {
 };
 
 /// A node's current or most recent connection.
-struct Link {
+struct ConnectionEpoch {
     std::uint32_t number = 0;
     TimePoint since{};  ///< when it came up; requests on earlier connections cannot run after this (R20)
 };
@@ -40,7 +40,7 @@ struct Link {
 /// was sent on. A confirmed release clears the record.
 class KeyRecords : public Counted {
    public:
-    explicit KeyRecords(std::size_t node_count) : presence{node_count}, records_(node_count) {}
+    explicit KeyRecords(std::size_t node_count) : acks{node_count}, records_(node_count) {}
 
     // ---- any thread --------------------------------------------------------------------------------
 
@@ -49,15 +49,15 @@ class KeyRecords : public Counted {
 
     // ---- driver only -------------------------------------------------------------------------------
 
-    Presence presence;
+    KeyAcks acks;
     Ref<const RoundSummary> last_extension;  ///< the last one that a quorum confirmed, if any (R35)
     TimePoint last_extended_at{};            ///< when it was sent
     std::uint64_t suspicions_at_quorum = 0;  ///< Nodes::suspicions() when a quorum last confirmed the keys
 
     /// Records a request that creates or extends keys. They expire `lifetime` after it runs.
-    void on_sent(std::size_t node, const Link& link, std::chrono::nanoseconds lifetime) {
-        Record& record = refreshed(node, link);
-        record.link = link.number;
+    void on_sent(std::size_t node, const ConnectionEpoch& connection, std::chrono::nanoseconds lifetime) {
+        Record& record = refreshed(node, connection);
+        record.connection = connection.number;
         record.lifetime = std::max(record.lifetime, lifetime);
         ++record.unanswered;
     }
@@ -75,25 +75,26 @@ class KeyRecords : public Counted {
 
     /// Records that the node has none of the keys. No earlier request can still run, because a connection
     /// keeps requests in order.
-    void on_released(std::size_t node, const Link& link) {
-        Record& record = refreshed(node, link);
+    void on_released(std::size_t node, const ConnectionEpoch& connection) {
+        Record& record = refreshed(node, connection);
         if (record.unanswered == 0) record.until.reset();
     }
 
     /// Returns true if an unanswered request may still run, at some unknown time.
-    [[nodiscard]] bool may_yet_run(std::size_t node, const Link& link) {
-        return refreshed(node, link).unanswered > 0;
+    [[nodiscard]] bool may_yet_run(std::size_t node, const ConnectionEpoch& connection) {
+        return refreshed(node, connection).unanswered > 0;
     }
 
     /// Returns when the keys of answered requests expire, if there are any.
-    [[nodiscard]] std::optional<TimePoint> known_expiry(std::size_t node, const Link& link) {
-        return refreshed(node, link).until;
+    [[nodiscard]] std::optional<TimePoint> known_expiry(std::size_t node, const ConnectionEpoch& connection) {
+        return refreshed(node, connection).until;
     }
 
     /// Returns until when a release matters: keys may exist, or a request would create them if it ran now.
-    [[nodiscard]] std::optional<TimePoint> release_needed_until(std::size_t node, const Link& link,
+    [[nodiscard]] std::optional<TimePoint> release_needed_until(std::size_t node,
+                                                                const ConnectionEpoch& connection,
                                                                 TimePoint now) {
-        Record& record = refreshed(node, link);
+        Record& record = refreshed(node, connection);
         std::optional<TimePoint> end = record.until;
         if (record.unanswered > 0) end = last_of(end.value_or(now), now + record.lifetime);
         if (end && is_no_later(*end, now)) return std::nullopt;
@@ -105,17 +106,17 @@ class KeyRecords : public Counted {
         std::optional<TimePoint> until;        ///< when the keys of answered requests expire, if any
         std::chrono::nanoseconds lifetime{0};  ///< the longest duration in an unanswered request
         std::uint32_t unanswered = 0;          ///< counts the requests without a reply
-        std::uint32_t link = 0;                ///< the connection that they were sent on
+        std::uint32_t connection = 0;          ///< the connection that they were sent on
 
         void raise(TimePoint end) { until = until ? last_of(*until, end) : end; }
     };
 
     /// Returns the node's record, brought up to date. A request on an earlier connection ran before the
     /// current one came up, or never will.
-    [[nodiscard]] Record& refreshed(std::size_t node, const Link& link) {
+    [[nodiscard]] Record& refreshed(std::size_t node, const ConnectionEpoch& connection) {
         Record& record = records_[node];
-        if (record.unanswered > 0 && record.link != link.number) {
-            record.raise(link.since + record.lifetime);
+        if (record.unanswered > 0 && record.connection != connection.number) {
+            record.raise(connection.since + record.lifetime);
             record.unanswered = 0;
             record.lifetime = {};
         }

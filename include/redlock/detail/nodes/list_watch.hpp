@@ -33,17 +33,17 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 class ListWatch {
    public:
     ListWatch(const Context& context, std::vector<Node>& nodes)
-        : context_{context}, nodes_{nodes}, posts_(context.size()) {}
+        : context_{context}, nodes_{nodes}, states_(context.size()) {}
 
     /// Returns the key of node `i`, or an empty string if it has none.
-    [[nodiscard]] const std::string& key(std::size_t i) const noexcept { return posts_[i].key; }
+    [[nodiscard]] const std::string& key(std::size_t i) const noexcept { return states_[i].key; }
 
-    [[nodiscard]] bool awaits_answer(std::size_t i) const noexcept { return posts_[i].unanswered > 0; }
+    [[nodiscard]] bool awaits_answer(std::size_t i) const noexcept { return states_[i].unanswered > 0; }
 
     /// Returns a hash of our URIs, in decimal.
     [[nodiscard]] std::string digest() const {
         std::uint64_t hash = 0;
-        for (std::size_t i = 0; i < posts_.size(); ++i) hash += hash_of(context_.transport().endpoint(i));
+        for (std::size_t i = 0; i < states_.size(); ++i) hash += hash_of(context_.transport().endpoint(i));
         return joined({shortened(hash)});
     }
 
@@ -52,53 +52,53 @@ class ListWatch {
         std::vector<OtherList> others;
         const std::vector<ListedNode> ours = connected();
         while (!reply.empty()) {
-            auto other = other_list_in(take_field(reply, '\n'), posts_.size(), ours);
+            auto other = other_list_in(take_field(reply, '\n'), states_.size(), ours);
             if (other) others.push_back(*std::move(other));
         }
         return others;
     }
 
     void on_login(std::size_t i, const NodeInfo& info) {
-        Post& post = posts_[i];
-        post.key = info.lists_key;
-        if (std::exchange(post.unanswered, 0) > 0) post.description.clear();  // it may be lost
+        NodeState& state = states_[i];
+        state.key = info.lists_key;
+        if (std::exchange(state.unanswered, 0) > 0) state.description.clear();  // it may be lost
         const std::uint64_t server = nodes_[i].eligibility.server();
-        if (std::exchange(post.server, server) == server) return;
-        post.refused_at.reset();
-        post.description.clear();
+        if (std::exchange(state.server, server) == server) return;
+        state.refused_at.reset();
+        state.description.clear();
     }
 
     /// Call after sending a round to node `i`.
     void on_sent(std::size_t i, const Round& round) {
-        Post& post = posts_[i];
-        if (post.key.empty() || round.key_lifetime.count() == 0) return;
+        NodeState& state = states_[i];
+        if (state.key.empty() || round.key_lifetime.count() == 0) return;
         const TimePoint ends = round.started + round.key_lifetime;
-        if (post.until && is_no_later(ends, *post.until)) return;
-        post.until = ends + interval;
+        if (state.until && is_no_later(ends, *state.until)) return;
+        state.until = ends + interval;
         announce(i, describe());
     }
 
     /// Corrects the announcements that are in force, because the holder of a lock may send nothing more.
     void on_connection_changed() {
         std::string description;
-        for (std::size_t i = 0; i < posts_.size(); ++i) {
-            const Post& post = posts_[i];
-            if (!post.until || !nodes_[i].is_up || has_passed(*post.until, context_.now())) continue;
+        for (std::size_t i = 0; i < states_.size(); ++i) {
+            const NodeState& state = states_[i];
+            if (!state.until || !nodes_[i].is_up || has_passed(*state.until, context_.now())) continue;
             if (description.empty()) description = describe();
-            if (description != post.description) announce(i, description);
+            if (description != state.description) announce(i, description);
         }
     }
 
     void on_answer(std::size_t i, const Ballot& answer) {
-        --posts_[i].unanswered;
+        --states_[i].unanswered;
         if (answer.vote != Vote::granted) {
-            if (refuses_announcements(answer.text)) posts_[i].refused_at = context_.now();
+            if (refuses_announcements(answer.text)) states_[i].refused_at = context_.now();
         } else if (const auto& reporter = nodes_[i].reporter; reporter && !answer.text.empty()) {
             for (const OtherList& other : others_in(answer.text)) {
                 if (is_news(other)) reporter->on_other_list(other);
             }
         }
-        if (std::exchange(posts_[i].is_postponed, false)) announce(i, describe());
+        if (std::exchange(states_[i].is_postponed, false)) announce(i, describe());
     }
 
    private:
@@ -108,7 +108,7 @@ class ListWatch {
     static constexpr int most_unanswered = 4;
 
     /// Our announcement on one node.
-    struct Post {
+    struct NodeState {
         std::string key{};
         std::uint64_t server = 0;
         std::string description{};
@@ -130,11 +130,11 @@ class ListWatch {
     [[nodiscard]] std::vector<ListedNode> connected() const {
         std::vector<ListedNode> nodes;
         const TimePoint now = context_.now();
-        for (std::size_t i = 0; i < posts_.size(); ++i) {
+        for (std::size_t i = 0; i < states_.size(); ++i) {
             const Node& node = nodes_[i];
-            if (!node.is_up || node.is_duplicate || posts_[i].server == 0 || node.was_hung_at(now)) continue;
+            if (!node.is_up || node.is_duplicate || states_[i].server == 0 || node.was_hung_at(now)) continue;
             nodes.push_back({shortened(hash_of(context_.transport().endpoint(i))),
-                             shortened(posts_[i].server), now - node.eligibility.present_since()});
+                             shortened(states_[i].server), now - node.eligibility.present_since()});
         }
         return nodes;
     }
@@ -144,20 +144,20 @@ class ListWatch {
         const Options& options = context_.options();
         const std::string client = joined({cut_to(options.client_name, longest),
                                            options.owner.empty() ? "" : "@", cut_to(options.owner, longest)});
-        return describe_list(posts_.size(), connected(), client);
+        return describe_list(states_.size(), connected(), client);
     }
 
     void announce(std::size_t i, const std::string& description) {
-        Post& post = posts_[i];
+        NodeState& state = states_[i];
         const TimePoint now = context_.now();
-        if (post.key.empty() || (post.refused_at && now - *post.refused_at < retry_after)) return;
-        post.is_postponed = post.unanswered >= most_unanswered;
-        REDLOCK_MARK("announcement_postponed", post.is_postponed);
-        const auto time = std::chrono::ceil<std::chrono::milliseconds>(*post.until - now);
-        if (post.is_postponed || time.count() <= 0) return;
-        if (!nodes_[i].send_own(announce_command(post.key, digest(), time, description))) return;
-        post.description = description;
-        ++post.unanswered;
+        if (state.key.empty() || (state.refused_at && now - *state.refused_at < retry_after)) return;
+        state.is_postponed = state.unanswered >= most_unanswered;
+        REDLOCK_MARK("announcement_postponed", state.is_postponed);
+        const auto time = std::chrono::ceil<std::chrono::milliseconds>(*state.until - now);
+        if (state.is_postponed || time.count() <= 0) return;
+        if (!nodes_[i].send_own(announce_command(state.key, digest(), time, description))) return;
+        state.description = description;
+        ++state.unanswered;
     }
 
     /// Each list is reported once a minute, and again if it becomes dangerous.
@@ -173,7 +173,7 @@ class ListWatch {
 
     const Context& context_;
     std::vector<Node>& nodes_;
-    std::vector<Post> posts_;
+    std::vector<NodeState> states_;
     std::vector<Reported> reported_;
 };
 

@@ -52,7 +52,7 @@ class Node {
 
     bool is_up = false;
     Sent connect_state = Sent::down;  ///< what ensure_connected() last returned
-    Link link;
+    ConnectionEpoch connection;
     RequestQueue in_flight;  ///< given to the transport; replies come in this order
     RequestQueue unsent;     ///< waiting for a connection
     /// Counts the requests in flight for which Round::may_need_resend() is true.
@@ -61,7 +61,7 @@ class Node {
     Eligibility eligibility;
     ClockWatch clock_watch;
     RoundTrip round_trip;
-    Trust trust;
+    DataEpoch data_epoch;
     /// Another node leads to the same server. This one gets no more requests and disconnects when idle (R24).
     bool is_duplicate = false;
 
@@ -122,7 +122,7 @@ class Node {
     /// without a quorum of connections waits for a node whose last connect has failed.
     [[nodiscard]] bool was_hung_at(TimePoint time) const {
         const bool is_overdue = (is_up ? in_flight : unsent).has_waited(round_time(), time);
-        return is_overdue || (!is_up && (has_failed_ || !transport().is_promising(index_)));
+        return is_overdue || (!is_up && (has_failed_ || !transport().may_connect_soon(index_)));
     }
 
     /// Replaces the connection if it owes an answer, and stays silent for this long (R19).
@@ -145,7 +145,7 @@ class Node {
 
     /// If a connect hangs after an earlier one failed, gives that failure as the reason for the timeout.
     void explain_timeout(Ballot& ballot) const noexcept {
-        if (is_up || transport().is_promising(index_)) return;
+        if (is_up || transport().may_connect_soon(index_)) return;
         ballot.cause = transport().fault(index_).cause;
         try {
             ballot.text = transport().fault(index_).text;
@@ -162,7 +162,7 @@ class Node {
     /// Drops the pending releases whose keys have expired, and limits the reconnect delay for the rest.
     void expire_releases() {
         if (!pending_releases.are_urgent()) return;
-        pending_releases.expire(index_, link, context_.now());
+        pending_releases.expire(index_, connection, context_.now());
         if (!is_up) transport().shorten_backoff(index_, longest_release_pause(options()));
         keep_trying();
     }
@@ -195,7 +195,7 @@ class Node {
         // moved (R24).
         if (Node* const found = owner_.other_at(server_of(info.run_id), index_)) {
             Node& other = *found;
-            if (other.index_ < index_ && context_.now() - other.link.since < std::chrono::seconds{10}) {
+            if (other.index_ < index_ && context_.now() - other.connection.since < std::chrono::seconds{10}) {
                 same_server_as = other.index_;
                 return disconnect(same_server);
             }
@@ -205,7 +205,7 @@ class Node {
         }
         is_up = true;
         has_failed_ = false;
-        if (in_flight.empty()) begin_link(info);
+        if (in_flight.empty()) begin_connection(info);
         if (reporter) reporter->on_login(info);
         send_pending();
         for (auto queued = unsent.take_all(); !queued.empty();) send(queued.pop());
@@ -224,7 +224,7 @@ class Node {
         if (reporter) reporter->on_down(text);
         auto lost = in_flight.take_all();
         auto queued = unsent.take_all();
-        while (!lost.empty()) on_cut(lost.pop(), {fault.vote, text, fault.cause});
+        while (!lost.empty()) on_connection_lost(lost.pop(), {fault.vote, text, fault.cause});
         while (!queued.empty()) fail(queued.pop(), {fault.vote, text, fault.cause});
         owner_.on_connection_changed();
     }
@@ -244,20 +244,20 @@ class Node {
 
     /// A new connection is up. Its login has killed the previous one, whose requests have run or never will
     /// (R20).
-    void begin_link(const NodeInfo& info) {
+    void begin_connection(const NodeInfo& info) {
         REDLOCK_ASSERT(resendable_in_flight == 0 && !held_);
         // Expire against the old connection, which carried the acquires.
-        pending_releases.expire(index_, link, context_.now());
-        link = {link.number + 1, context_.now()};
+        pending_releases.expire(index_, connection, context_.now());
+        connection = {connection.number + 1, context_.now()};
         certificate = info.certificate;
         placement = info.placement;
         round_trip = RoundTrip{info.round_trip};
         forms_.on_up(info);
         pending_releases.on_connection_changed();
-        pending_releases.on_link(index_, link, context_.now());
+        pending_releases.on_new_connection(index_, connection, context_.now());
         clock_watch.on_connection_changed();
         if (eligibility.is_replaced_by(info)) clock_watch.on_other_server();
-        if (link.number > 1 && eligibility.differs_from(info)) trust.suspect();
+        if (connection.number > 1 && eligibility.differs_from(info)) data_epoch.suspect();
         eligibility.on_up(info, quarantine_of(options()), context_.now());
         owner_.on_login(index_, info);
     }
@@ -294,7 +294,7 @@ class Node {
         const Load releases = in_flight.releases() + unsent.releases();
         if (fits_backlog(releases + others, options())) return true;
         const bool may_have_keys =
-            !round.keys || round.keys->release_needed_until(index_, link, context_.now()).has_value();
+            !round.keys || round.keys->release_needed_until(index_, connection, context_.now()).has_value();
         return may_have_keys && fits_backlog(releases, options());
     }
 
@@ -302,15 +302,15 @@ class Node {
     void fail(const RoundPtr& round, const Fault& fault) {
         if (round->traits().is_release) add_pending(round);
         if (round->keys && round->key_lifetime.count() > 0)
-            round->keys->presence.on_missed(index_, round->started);
+            round->keys->acks.on_missed(index_, round->started);
         owner_.on_no_answer(index_, round, fault);
     }
 
     /// The connection has ended with the request in flight. It goes again at most once, because it may be
     /// what ends connections (R9).
-    void on_cut(const RoundPtr& round, const Fault& fault) {
+    void on_connection_lost(const RoundPtr& round, const Fault& fault) {
         Ballot& ballot = round->ballots[index_];
-        const bool is_first = !std::exchange(ballot.was_cut, true) && ballot.vote == Vote::pending;
+        const bool is_first = !std::exchange(ballot.lost_connection, true) && ballot.vote == Vote::pending;
         const bool repeats = round->repeat_until && is_first && !round->decided;
         if (!repeats || ensure_connected() != Sent::connecting) return fail(round, fault);
         ballot.knows_script = true;
@@ -356,7 +356,7 @@ class Node {
 
     void expect_reply(const RoundPtr& round) {
         if (round->keys && round->key_lifetime.count() > 0)
-            round->keys->on_sent(index_, link, round->key_lifetime);
+            round->keys->on_sent(index_, connection, round->key_lifetime);
         if (round->may_need_resend()) ++resendable_in_flight;
         in_flight.push(round);
         if (checks_role(*round)) transport().send(index_, role_request);
@@ -386,7 +386,7 @@ class Node {
     /// If the node may have the keys, keeps the release for the next connection or a later retry (R20).
     void add_pending(const RoundPtr& round) {
         if (!round->keys) return;
-        const auto until = round->keys->release_needed_until(index_, link, context_.now());
+        const auto until = round->keys->release_needed_until(index_, connection, context_.now());
         if (!until) return;
         round->ballots[index_].knows_script = true;
         pending_releases.add(round, *until);
@@ -458,21 +458,21 @@ class Node {
     void note_keys(const Round& round, const Ballot& answer, bool is_error) {
         if (!round.keys) return;
         if (round.traits().is_release && answer.vote != Vote::refused) {
-            round.keys->on_released(index_, link);
+            round.keys->on_released(index_, connection);
             pending_releases.on_confirmed();
         }
         if (round.key_lifetime.count() == 0) return;
-        const bool may_be_partial = round.command.kind() == Command::Kind::put_back;
+        const bool may_be_partial = round.command.kind() == Command::Kind::restore;
         const bool may_have_run =
             answer.vote == Vote::granted || (!is_error && (answer.vote == Vote::refused || may_be_partial));
         std::optional<TimePoint> until;
         if (may_have_run && !arrived_by_) arrived_by_ = context_.now();
         if (may_have_run) until = *arrived_by_ + round.key_lifetime_after(answer, options());
         round.keys->on_answered(index_, until);
-        if (answer.vote != Vote::granted) return round.keys->presence.on_no(index_, round.started);
+        if (answer.vote != Vote::granted) return round.keys->acks.on_no(index_, round.started);
         std::span<const std::int64_t> drawn;
         if (round.command.kind() == Command::Kind::acquire) drawn = answer.values;
-        round.keys->presence.on_yes(index_, round.started, trust, drawn);
+        round.keys->acks.on_yes(index_, round.started, data_epoch, drawn);
     }
 
     void note_time(const Round& round, const Ballot& answer, const Reply& reply) {

@@ -73,7 +73,7 @@ class Nodes final : private NodeOwner {
 
     /// The round's deadline has come, and its missing votes had not arrived by then. It may get a later one.
     void on_due(Round& round) {
-        if (round.is_cut_acquire()) {
+        if (round.is_interrupted_acquire()) {
             const bool has_time = round.age(read_until_) < context_.options().connect_timeout;
             if (has_time && try_reconnect(round)) return;  // a new attempt is quicker (R9)
             deadlines_.wait_for_quorum(round);
@@ -90,7 +90,7 @@ class Nodes final : private NodeOwner {
                        }));
         if (round.verdict == Verdict::success) {
             ++successful_rounds_;
-            deadlines_.lateness.on_success(round);
+            deadlines_.slow_quorum.on_success(round);
             if (round.keys && round.traits().holds_keys) round.keys->suspicions_at_quorum = suspicions();
         }
         if (round.verdict != Verdict::timed_out) return;
@@ -107,7 +107,7 @@ class Nodes final : private NodeOwner {
     /// Changes whenever a node is suspected.
     [[nodiscard]] std::uint64_t suspicions() const noexcept {
         std::uint64_t sum = 0;
-        for (const Node& node : nodes_) sum += node.trust.suspicions();
+        for (const Node& node : nodes_) sum += node.data_epoch.suspicions();
         return sum;
     }
 
@@ -127,27 +127,27 @@ class Nodes final : private NodeOwner {
     /// Starts connects until a quorum is connected. Returns Sent::connecting if it is worth waiting for them.
     [[nodiscard]] Sent connect_quorum() {
         std::size_t connected = 0;
-        std::size_t promised = 0;
+        std::size_t expected = 0;
         const std::size_t quorum = quorum_of(nodes_.size());
         for (std::size_t i = 0; i < nodes_.size() && connected < quorum; ++i) {
             const Sent state = nodes_[i].ensure_connected();
             if (state == Sent::accepted) ++connected;
-            if (state == Sent::connecting && context_.transport().is_promising(i)) ++promised;
+            if (state == Sent::connecting && context_.transport().may_connect_soon(i)) ++expected;
         }
         if (connected >= quorum) return Sent::accepted;
-        return connected + promised >= quorum ? Sent::connecting : Sent::down;
+        return connected + expected >= quorum ? Sent::connecting : Sent::down;
     }
 
     /// If the round has lost connections, reconnects. Returns true if another try may then reach a quorum. A
     /// node without a vote counts only if the round has ended before its time.
     [[nodiscard]] bool try_reconnect(const Round& round) {
-        if (!round.was_cut()) return false;
+        if (!round.lost_connection()) return false;
         std::size_t usable = 0;
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
             const Ballot& ballot = round.ballots[i];
             const bool is_untried = ballot.vote == Vote::pending && round.decided;
-            if (!ballot.was_cut && !is_untried && !is_answer(ballot.vote)) continue;
-            if (nodes_[i].ensure_connected() == Sent::accepted || context_.transport().is_promising(i))
+            if (!ballot.lost_connection && !is_untried && !is_answer(ballot.vote)) continue;
+            if (nodes_[i].ensure_connected() == Sent::accepted || context_.transport().may_connect_soon(i))
                 ++usable;
         }
         return usable >= quorum_of(nodes_.size());
@@ -210,7 +210,7 @@ class Nodes final : private NodeOwner {
             if (node.pending_releases.are_urgent() || node.resendable_in_flight != 0) return false;
             if (!node.in_flight.empty() && lists_.awaits_answer(i)) return false;
         }
-        return !deadlines_.lateness.awaits_answers();
+        return !deadlines_.slow_quorum.awaits_answers();
     }
 
     [[nodiscard]] bool have_unanswered() const {
@@ -248,7 +248,8 @@ class Nodes final : private NodeOwner {
     void report_silence() {
         for (const Node& node : nodes_) {
             const std::chrono::nanoseconds timeout = node.round_time();
-            if (read_until_ - node.link.since >= timeout && node.in_flight.has_waited(timeout, read_until_))
+            if (read_until_ - node.connection.since >= timeout &&
+                node.in_flight.has_waited(timeout, read_until_))
                 node.reporter->on_silent(read_until_);
         }
     }
@@ -358,7 +359,7 @@ class Nodes final : private NodeOwner {
         if (ballot.text != text) ballot.text = text;    // both are usually empty
         if (round->decided && nodes_[i].reporter) nodes_[i].reporter->on_late_vote(*round, before);
         round->on_vote(vote, nodes_[i].is_up);
-        deadlines_.lateness.on_vote(*round, awake_at_);
+        deadlines_.slow_quorum.on_vote(*round, awake_at_);
         if (round->decided || !is_first) return;
         round->tally.count(vote);
         if (is_answer(vote) && round->tally.answered() == round->tally.quorum())
@@ -366,7 +367,7 @@ class Nodes final : private NodeOwner {
         if (round->arbiter) return follow_arbiter(round, vote);
         if (!is_answer(vote)) {
             deadlines_.wait_for_quorum(*round);
-            if (round->is_cut_acquire()) deadlines_.review_early(*round);
+            if (round->is_interrupted_acquire()) deadlines_.review_early(*round);
         }
         conclude(*round);
     }

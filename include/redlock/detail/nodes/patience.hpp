@@ -34,7 +34,7 @@ enum class LimitedBy : std::uint8_t {
 /// What decides how long a round waits, apart from the options and the distance of the nodes.
 struct Patience {
     std::chrono::milliseconds ttl = endless;  ///< of the keys that the round is about
-    bool waits_out_stalls = false;            ///< the call has a `wait`, or runs in the background
+    bool uses_long_timeout = false;           ///< the call has a `wait`, or runs in the background
 
     [[nodiscard]] std::chrono::milliseconds share_of_ttl() const noexcept { return ttl / 10; }
 
@@ -45,7 +45,7 @@ struct Patience {
         std::chrono::nanoseconds wanted{0};
         if (options.quorum_timeout) {
             wanted = *options.quorum_timeout;
-        } else if (waits_out_stalls) {
+        } else if (uses_long_timeout) {
             wanted = longest;
         } else if (adapts_to_distance(options)) {
             wanted = std::min(round_trips_per_round * round_trip, longest);
@@ -59,7 +59,7 @@ struct Patience {
                                        const Options& options) const noexcept {
         if (!options.quorum_timeout && !adapts_to_distance(options)) return LimitedBy::node_timeout;
         if (waited < share_of_ttl()) return LimitedBy::quorum_timeout;
-        const auto without_ttl = Patience{endless, waits_out_stalls}.for_quorum(round_trip, options);
+        const auto without_ttl = Patience{endless, uses_long_timeout}.for_quorum(round_trip, options);
         return waited < without_ttl ? LimitedBy::ttl : LimitedBy::quorum_timeout_and_ttl;
     }
 

@@ -78,11 +78,11 @@ class PendingReleases {
 
     /// Reviews the kept releases on a new connection. Requests on the previous one have run by now, or never
     /// will.
-    void on_link(std::size_t node, const Link& link, TimePoint now) {
+    void on_new_connection(std::size_t node, const ConnectionEpoch& connection, TimePoint now) {
         auto dormant = dormant_.take_all();
         while (!dormant.empty()) {
             RoundPtr release = dormant.pop();
-            if (const auto until = release->keys->release_needed_until(node, link, now))
+            if (const auto until = release->keys->release_needed_until(node, connection, now))
                 add(std::move(release), *until);
         }
     }
@@ -106,10 +106,11 @@ class PendingReleases {
     }
 
     /// Drops the releases whose keys have certainly expired, but keeps those whose acquire may still run.
-    void expire(std::size_t node, const Link& link, TimePoint now) {
+    void expire(std::size_t node, const ConnectionEpoch& connection, TimePoint now) {
         while (const Ref<Urgent> due = urgent_.due(now)) {
             // A late reply may have pushed the keys' expiry back.
-            const auto end = due->release->keys ? due->release->keys->known_expiry(node, link) : std::nullopt;
+            const auto end =
+                due->release->keys ? due->release->keys->known_expiry(node, connection) : std::nullopt;
             if (end) due->until = last_of(due->until, *end);
             if (const std::chrono::nanoseconds left = due->until - now; left.count() > 0) {
                 due->deadline = now + left;
@@ -117,7 +118,7 @@ class PendingReleases {
                 continue;
             }
             RoundPtr release = take_urgent(due);
-            if (!release->keys || !release->keys->may_yet_run(node, link)) continue;
+            if (!release->keys || !release->keys->may_yet_run(node, connection)) continue;
             dormant_.push(std::move(release));
         }
     }

@@ -43,7 +43,7 @@ struct Suspended : Timer {
         turn,         ///< waits for the driver's next turn
         round,        ///< waits for the votes; the object is a Round
         connections,  ///< waits until a quorum is connected, or no more connections are expected
-        slot,         ///< waits for room in the Window; the object is a Ticket
+        slot,         ///< waits for room in the AdmissionWindow; the object is a Ticket
     };
 
     explicit Suspended(TimePoint until, Kind what = Kind::time) : Timer{until}, kind{what} {}
@@ -170,12 +170,13 @@ struct Round : Suspended {
     /// Returns when its patience began.
     [[nodiscard]] TimePoint timed_from() const noexcept { return started + held_up; }
 
-    [[nodiscard]] bool was_cut() const {
-        return any_of(ballots, [](const Ballot& ballot) { return ballot.was_cut; });
+    [[nodiscard]] bool lost_connection() const {
+        return any_of(ballots, [](const Ballot& ballot) { return ballot.lost_connection; });
     }
     /// Returns true if it is an acquire that has lost a connection, and no quorum has answered.
-    [[nodiscard]] bool is_cut_acquire() const {
-        return command.kind() == Command::Kind::acquire && tally.answered() < tally.quorum() && was_cut();
+    [[nodiscard]] bool is_interrupted_acquire() const {
+        return command.kind() == Command::Kind::acquire && tally.answered() < tally.quorum() &&
+               lost_connection();
     }
 
     /// Records a vote on behalf of a node whose answer is known, or missing.

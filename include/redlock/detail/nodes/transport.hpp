@@ -156,7 +156,7 @@ class TransportBase {
     [[nodiscard]] virtual std::string seed_faults(std::size_t /*node*/) const { return {}; }
     /// Returns true if a connect is in progress and the node has no known trouble: nothing has failed since
     /// its last answer, or the failure is too old to say anything (R22).
-    [[nodiscard]] virtual bool is_promising(std::size_t node) const = 0;
+    [[nodiscard]] virtual bool may_connect_soon(std::size_t node) const = 0;
     /// Ends a useless connection without reporting it; fault() then gives the reason. The next connect waits
     /// for the backoff, and looks up the node's name, address and role again.
     virtual void drop(std::size_t node, const Fault& fault) = 0;

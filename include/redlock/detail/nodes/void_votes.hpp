@@ -38,7 +38,7 @@ inline void apply_clock_jump(const Round& round, std::size_t node, const ClockWa
 
 /// A no to a repeated release does not count, because the first one may have deleted the keys (R9).
 inline void apply_repeat(const Round& round, std::size_t node, Ballot& answer) {
-    if (!round.ballots[node].was_cut || !round.traits().is_release) return;
+    if (!round.ballots[node].lost_connection || !round.traits().is_release) return;
     if (answer.vote == Vote::granted || !is_answer(answer.vote)) return;
     answer.vote = Vote::unreachable;
     answer.text = "the connection ended before the answer; the key is gone now";

@@ -17,9 +17,9 @@
 #include "redlock/detail/base/as_size.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/small_vector.hpp"
-#include "redlock/detail/protocol/claim.hpp"
 #include "redlock/detail/protocol/counter_ttl.hpp"
 #include "redlock/detail/protocol/every_script.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/detail/protocol/meta_scripts.hpp"
 #include "redlock/detail/protocol/request_writer.hpp"
 #include "redlock/token.hpp"
@@ -34,7 +34,7 @@ class Command {
         adopt,
         commit,
         extend,
-        put_back,
+        restore,
         release,
         peek,
         enlist,
@@ -106,7 +106,7 @@ class Command {
 };
 
 /// Names the function that reads a reply; see read_reply().
-enum class ReplyForm : std::uint8_t { number, grant, put_back, peek, time, text };
+enum class ReplyForm : std::uint8_t { number, grant, restore, peek, time, text };
 
 /// Tells a node how to treat a kind of command.
 struct CommandTraits {
@@ -145,7 +145,7 @@ inline constexpr std::array<CommandTraits, 18> command_traits{{
     {.kind = Command::Kind::adopt, .reply = ReplyForm::grant, .obeys_quarantine = true, .checks_role = true},
     {.kind = Command::Kind::commit},
     {.kind = Command::Kind::extend, .values_in_yes = 1, .holds_keys = true},
-    {.kind = Command::Kind::put_back, .reply = ReplyForm::put_back, .makes_keys = true},
+    {.kind = Command::Kind::restore, .reply = ReplyForm::restore, .makes_keys = true},
     {.kind = Command::Kind::release, .is_release = true, .may_run_late = true},
     {.kind = Command::Kind::peek, .reply = ReplyForm::peek, .checks_role = true},
     {.kind = Command::Kind::enlist, .values_in_yes = 3},
@@ -174,13 +174,13 @@ static_assert([] {
 
 /// Writes the start of an EVALSHA: SHA, key count and keys. The keys are the resources and, if there is a
 /// suffix, their companion keys.
-[[nodiscard]] inline RequestWriter begin_script(const Script& script, const Claim& claim,
+[[nodiscard]] inline RequestWriter begin_script(const Script& script, const LockSpec& spec,
                                                 std::string_view suffix, std::size_t more_keys = 0) {
-    const std::size_t key_count = claim.resources.size() * (suffix.empty() ? 1 : 2) + more_keys;
+    const std::size_t key_count = spec.resources.size() * (suffix.empty() ? 1 : 2) + more_keys;
     RequestWriter writer;
     writer.arg("EVALSHA").arg(sha1_of(script)).arg(static_cast<std::int64_t>(key_count));
-    for (const std::string& resource : claim.resources) writer.secret(resource);
-    writer.companion_keys(claim, suffix);
+    for (const std::string& resource : spec.resources) writer.secret(resource);
+    writer.companion_keys(spec, suffix);
     return writer;
 }
 
@@ -193,21 +193,21 @@ struct FenceRequest {
 
 /// Builds SET resource token NX PX ttl, or a script for fencing or several resources. Only a script's denial
 /// names the holder, so `by_script` forces a script even if SET would do.
-[[nodiscard]] inline Command acquire_command(const Claim& claim, const Token& token,
+[[nodiscard]] inline Command acquire_command(const LockSpec& spec, const Token& token,
                                              std::chrono::milliseconds ttl, const FenceRequest& fence = {},
                                              bool by_script = false) {
     constexpr auto kind = Command::Kind::acquire;
-    if (!claim.is_fenced() && claim.resources.size() == 1 && !by_script) {
+    if (!spec.is_fenced() && spec.resources.size() == 1 && !by_script) {
         RequestWriter writer;
-        writer.arg("SET").secret(claim.resources.front()).secret(token.str()).arg("NX").arg("PX").arg(ttl);
+        writer.arg("SET").secret(spec.resources.front()).secret(token.str()).arg("NX").arg("PX").arg(ttl);
         return {kind, std::move(writer)};
     }
-    if (!claim.is_fenced()) {
-        RequestWriter writer = begin_script(acquire_script, claim, {});
+    if (!spec.is_fenced()) {
+        RequestWriter writer = begin_script(acquire_script, spec, {});
         writer.secret(token.str()).arg(ttl);
         return {kind, std::move(writer), &acquire_script};
     }
-    RequestWriter writer = begin_script(fenced_acquire_script, claim, claim.fence_suffix);
+    RequestWriter writer = begin_script(fenced_acquire_script, spec, spec.fence_suffix);
     writer.secret(token.str()).arg(ttl).arg(outliving(ttl, fence.ttl));
     for (const std::int64_t proposal : fence.proposals) writer.arg(proposal);
     if (fence.numbers != 1) writer.arg(fence.numbers);
@@ -215,60 +215,60 @@ struct FenceRequest {
 }
 
 /// Asks whether the resources are free, and who holds them if not.
-[[nodiscard]] inline Command probe_command(const Claim& claim) {
-    RequestWriter writer = begin_script(acquire_script, claim, {});
+[[nodiscard]] inline Command probe_command(const LockSpec& spec) {
+    RequestWriter writer = begin_script(acquire_script, spec, {});
     return {Command::Kind::probe, std::move(writer), &acquire_script};
 }
 
-[[nodiscard]] inline Command adopt_command(const Claim& claim, const Token& token,
+[[nodiscard]] inline Command adopt_command(const LockSpec& spec, const Token& token,
                                            std::chrono::milliseconds fence_ttl,
                                            std::span<const std::int64_t> proposals) {
-    RequestWriter writer = begin_script(adopt_script, claim, claim.fence_suffix);
+    RequestWriter writer = begin_script(adopt_script, spec, spec.fence_suffix);
     writer.secret(token.str()).arg(fence_ttl);
     for (const std::int64_t proposal : proposals) writer.arg(proposal);
     return {Command::Kind::adopt, std::move(writer), &adopt_script};
 }
 
-[[nodiscard]] inline Command commit_command(const Claim& claim, const Token& token,
+[[nodiscard]] inline Command commit_command(const LockSpec& spec, const Token& token,
                                             std::chrono::milliseconds fence_ttl,
                                             std::span<const std::int64_t> fences, bool above = false) {
-    RequestWriter writer = begin_script(commit_script, claim, claim.fence_suffix);
+    RequestWriter writer = begin_script(commit_script, spec, spec.fence_suffix);
     writer.secret(token.str()).arg(fence_ttl);
     for (const std::int64_t fence : fences) writer.arg(fence);
     if (above) writer.arg("above");
     return {Command::Kind::commit, std::move(writer), &commit_script};
 }
 
-/// Builds an extend or a put_back, which take the same arguments. With `exactly`, an extension may shorten
+/// Builds an extend or a restore, which take the same arguments. With `exactly`, an extension may shorten
 /// the lease. `fences` are the ceilings, and an extension raises them to `raise_to` unless that is 0.
-[[nodiscard]] inline Command hold_command(Command::Kind kind, const Claim& claim, const Token& token,
+[[nodiscard]] inline Command hold_command(Command::Kind kind, const LockSpec& spec, const Token& token,
                                           std::chrono::milliseconds ttl, std::chrono::milliseconds fence_ttl,
                                           std::span<const std::int64_t> fences, bool exactly = false,
                                           std::int64_t raise_to = 0) {
-    const Script& script = kind == Command::Kind::put_back ? put_back_script : extend_script;
-    RequestWriter writer = begin_script(script, claim, claim.fence_suffix);
+    const Script& script = kind == Command::Kind::restore ? restore_script : extend_script;
+    RequestWriter writer = begin_script(script, spec, spec.fence_suffix);
     writer.secret(token.str()).arg(ttl);
-    if (claim.is_fenced()) writer.arg(outliving(ttl, fence_ttl));
+    if (spec.is_fenced()) writer.arg(outliving(ttl, fence_ttl));
     for (const std::int64_t fence : fences) writer.arg(fence);
     if (raise_to != 0) writer.arg(raise_to);
     if (exactly) writer.arg("exactly");
     return {kind, std::move(writer), &script};
 }
 
-[[nodiscard]] inline Command release_command(const Claim& claim, const Token& token, bool notifies = true) {
-    RequestWriter writer = begin_script(release_script, claim, {});
+[[nodiscard]] inline Command release_command(const LockSpec& spec, const Token& token, bool notifies = true) {
+    RequestWriter writer = begin_script(release_script, spec, {});
     writer.secret(token.str());
-    if (notifies) writer.companion_keys(claim.awaited(), claim.queue_suffix);
+    if (notifies) writer.companion_keys(spec.awaited(), spec.queue_suffix);
     Command command{Command::Kind::release, std::move(writer), &release_script};
-    command.is_simple_release = claim.resources.size() == 1 && !(notifies && claim.has_queues());
+    command.is_simple_release = spec.resources.size() == 1 && !(notifies && spec.has_queues());
     return command;
 }
 
 /// Builds the release of one resource for a dead holder.
-[[nodiscard]] inline Command will_command(const Claim& claim, const Token& token, std::int64_t ceiling) {
-    RequestWriter writer = begin_script(will_script, claim, claim.fence_suffix);
+[[nodiscard]] inline Command will_command(const LockSpec& spec, const Token& token, std::int64_t ceiling) {
+    RequestWriter writer = begin_script(will_script, spec, spec.fence_suffix);
     writer.secret(token.str()).arg(ceiling);
-    writer.companion_keys(claim.awaited(), claim.queue_suffix);
+    writer.companion_keys(spec.awaited(), spec.queue_suffix);
     return {Command::Kind::will, std::move(writer), &will_script};
 }
 
@@ -297,28 +297,28 @@ struct Yielded {
     std::span<const std::int64_t> counters{};  ///< empty without fencing
 };
 
-[[nodiscard]] inline Command enlist_command(const Claim& claim, std::string_view waiter, std::int64_t since,
+[[nodiscard]] inline Command enlist_command(const LockSpec& spec, std::string_view waiter, std::int64_t since,
                                             std::chrono::milliseconds life,
                                             std::span<const Yielded> yielded = {}) {
     const auto counters = yielded.empty() ? Yielded{}.counters : yielded.back().counters;
-    RequestWriter writer = begin_script(enlist_script, claim, claim.queue_suffix, counters.size());
-    if (!counters.empty()) writer.companion_keys(claim, claim.fence_suffix);
+    RequestWriter writer = begin_script(enlist_script, spec, spec.queue_suffix, counters.size());
+    if (!counters.empty()) writer.companion_keys(spec, spec.fence_suffix);
     writer.secret(waiter).arg(since).arg(life);
-    if (claim.has_readers() || !yielded.empty()) writer.arg(claim.modes);
+    if (spec.has_readers() || !yielded.empty()) writer.arg(spec.modes);
     if (!yielded.empty()) writer.arg("yields");
     for (const std::int64_t counter : counters) writer.arg(counter);
     return {Command::Kind::enlist, std::move(writer), &enlist_script};
 }
 
-[[nodiscard]] inline Command delist_command(const Claim& claim, std::string_view waiter) {
-    RequestWriter writer = begin_script(delist_script, claim, claim.queue_suffix);
+[[nodiscard]] inline Command delist_command(const LockSpec& spec, std::string_view waiter) {
+    RequestWriter writer = begin_script(delist_script, spec, spec.queue_suffix);
     writer.secret(waiter);
     return {Command::Kind::delist, std::move(writer), &delist_script};
 }
 
-[[nodiscard]] inline Command peek_command(const Claim& claim) {
-    RequestWriter writer = begin_script(peek_script, claim, claim.fence_suffix);
-    writer.companion_keys(claim, readers_suffix);
+[[nodiscard]] inline Command peek_command(const LockSpec& spec) {
+    RequestWriter writer = begin_script(peek_script, spec, spec.fence_suffix);
+    writer.companion_keys(spec, readers_suffix);
     return {Command::Kind::peek, std::move(writer), &peek_script};
 }
 

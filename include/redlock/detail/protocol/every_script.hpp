@@ -17,7 +17,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 
 inline constexpr std::array<const Script*, 20> every_script{
     &acquire_script,       &fenced_acquire_script, &adopt_script,  &commit_script,       &extend_script,
-    &put_back_script,      &release_script,        &enlist_script, &delist_script,       &peek_script,
+    &restore_script,       &release_script,        &enlist_script, &delist_script,       &peek_script,
     &vacancies_script,     &permit_delist_script,  &read_script,   &reader_adopt_script, &share_script,
     &reader_commit_script, &reader_extend_script,  &leave_script,  &will_script,         &watch_script};
 

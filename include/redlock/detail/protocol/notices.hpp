@@ -13,7 +13,7 @@
 #include <system_error>
 
 #include "redlock/detail/base/format.hpp"
-#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
@@ -29,11 +29,11 @@ inline constexpr std::int64_t serial_numbers = 1'000'000'000'000;
 
 /// Leading zeros say what the waiter is; see lua::waiters. A reader that `goes_alone` is notified without
 /// the readers behind it, which could otherwise come and go before it arrives.
-[[nodiscard]] inline std::string waiter_name(std::string_view channel, const Claim& claim,
+[[nodiscard]] inline std::string waiter_name(std::string_view channel, const LockSpec& spec,
                                              std::uint64_t number, bool goes_alone) {
-    const std::string_view zeros = claim.only_reads() && !goes_alone                  ? "0"
-                                   : claim.only_reads() || claim.resources.size() > 1 ? "00"
-                                                                                      : "";
+    const std::string_view zeros = spec.only_reads() && !goes_alone                 ? "0"
+                                   : spec.only_reads() || spec.resources.size() > 1 ? "00"
+                                                                                    : "";
     return joined({channel, " ", zeros, number});
 }
 

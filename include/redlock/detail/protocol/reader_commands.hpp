@@ -10,8 +10,8 @@
 #include <string_view>
 #include <utility>
 
-#include "redlock/detail/protocol/claim.hpp"
 #include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/token.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
@@ -20,58 +20,58 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 inline constexpr std::int64_t never_waited = fencing_token_max;
 
 /// Writes the start of an EVALSHA, up to the modes.
-[[nodiscard]] inline RequestWriter begin_reader_script(const Script& script, const Claim& claim,
+[[nodiscard]] inline RequestWriter begin_reader_script(const Script& script, const LockSpec& spec,
                                                        std::string_view token, bool with_counters = true,
                                                        bool with_sets = true) {
-    const std::size_t count = claim.resources.size();
+    const std::size_t count = spec.resources.size();
     const std::size_t key_count =
-        count + (with_counters ? claim.counter_count() : 0) + (with_sets ? count : 0);
+        count + (with_counters ? spec.counter_count() : 0) + (with_sets ? count : 0);
     RequestWriter writer;
     writer.arg("EVALSHA").arg(sha1_of(script)).arg(static_cast<std::int64_t>(key_count));
-    for (const std::string& resource : claim.resources) writer.secret(resource);
-    if (with_counters) writer.companion_keys(claim, claim.fence_suffix);
-    if (with_sets) writer.companion_keys(claim, readers_suffix);
-    writer.secret(token).arg(claim.has_readers() ? claim.modes : std::string(count, '0'));
+    for (const std::string& resource : spec.resources) writer.secret(resource);
+    if (with_counters) writer.companion_keys(spec, spec.fence_suffix);
+    if (with_sets) writer.companion_keys(spec, readers_suffix);
+    writer.secret(token).arg(spec.has_readers() ? spec.modes : std::string(count, '0'));
     return writer;
 }
 
 /// Builds an acquire or, if `ttl` is 0, a probe.
-[[nodiscard]] inline Command read_command(const Claim& claim, std::string_view token,
+[[nodiscard]] inline Command read_command(const LockSpec& spec, std::string_view token,
                                           std::chrono::milliseconds ttl, const FenceRequest& fence,
                                           std::int64_t since_us) {
-    RequestWriter writer = begin_reader_script(read_script, claim, token);
+    RequestWriter writer = begin_reader_script(read_script, spec, token);
     writer.arg(ttl).arg(outliving(ttl, fence.ttl)).arg(since_us);
     for (const std::int64_t proposal : fence.proposals) writer.arg(proposal);
-    writer.companion_keys(claim, claim.queue_suffix);
+    writer.companion_keys(spec, spec.queue_suffix);
     return {ttl.count() == 0 ? Command::Kind::probe : Command::Kind::acquire, std::move(writer),
             &read_script};
 }
 
-[[nodiscard]] inline Command reader_adopt_command(const Claim& claim, const Token& token,
+[[nodiscard]] inline Command reader_adopt_command(const LockSpec& spec, const Token& token,
                                                   std::chrono::milliseconds fence_ttl,
                                                   std::span<const std::int64_t> proposals) {
-    RequestWriter writer = begin_reader_script(reader_adopt_script, claim, token.str());
+    RequestWriter writer = begin_reader_script(reader_adopt_script, spec, token.str());
     writer.arg(fence_ttl);
     for (const std::int64_t proposal : proposals) writer.arg(proposal);
     return {Command::Kind::adopt, std::move(writer), &reader_adopt_script};
 }
 
-/// `claim` has the modes from before.
-[[nodiscard]] inline Command share_command(const Claim& claim, const Token& token,
+/// `spec` has the modes from before.
+[[nodiscard]] inline Command share_command(const LockSpec& spec, const Token& token,
                                            std::chrono::milliseconds fence_ttl, std::int64_t proposal,
                                            std::span<const std::int64_t> fences) {
-    RequestWriter writer = begin_reader_script(share_script, claim, token.str());
+    RequestWriter writer = begin_reader_script(share_script, spec, token.str());
     writer.arg(fence_ttl);
     for (std::size_t i = 0; i < fences.size(); ++i) writer.arg(proposal);
     for (const std::int64_t fence : fences) writer.arg(fence);
-    writer.companion_keys(claim, claim.queue_suffix);
+    writer.companion_keys(spec, spec.queue_suffix);
     return {Command::Kind::share, std::move(writer), &share_script};
 }
 
-[[nodiscard]] inline Command reader_commit_command(const Claim& claim, const Token& token,
+[[nodiscard]] inline Command reader_commit_command(const LockSpec& spec, const Token& token,
                                                    std::chrono::milliseconds fence_ttl,
                                                    std::span<const std::int64_t> fences, bool above) {
-    RequestWriter writer = begin_reader_script(reader_commit_script, claim, token.str());
+    RequestWriter writer = begin_reader_script(reader_commit_script, spec, token.str());
     writer.arg(fence_ttl);
     for (const std::int64_t fence : fences) writer.arg(fence);
     if (above) writer.arg("above");
@@ -79,13 +79,13 @@ inline constexpr std::int64_t never_waited = fencing_token_max;
 }
 
 /// See hold_command().
-[[nodiscard]] inline Command reader_hold_command(Command::Kind kind, const Claim& claim, const Token& token,
+[[nodiscard]] inline Command reader_hold_command(Command::Kind kind, const LockSpec& spec, const Token& token,
                                                  std::chrono::milliseconds ttl,
                                                  std::chrono::milliseconds fence_ttl,
                                                  std::span<const std::int64_t> fences, bool exactly,
                                                  std::int64_t raise_to = 0) {
-    const std::string_view how = kind == Command::Kind::put_back ? "restore" : exactly ? "exactly" : "";
-    RequestWriter writer = begin_reader_script(reader_extend_script, claim, token.str());
+    const std::string_view how = kind == Command::Kind::restore ? "restore" : exactly ? "exactly" : "";
+    RequestWriter writer = begin_reader_script(reader_extend_script, spec, token.str());
     writer.arg(ttl).arg(outliving(ttl, fence_ttl));
     for (const std::int64_t fence : fences) writer.arg(fence);
     if (raise_to != 0) writer.arg(raise_to);
@@ -94,9 +94,9 @@ inline constexpr std::int64_t never_waited = fencing_token_max;
 }
 
 /// Asks whether the token still holds the first resource, as a reader or a writer.
-[[nodiscard]] inline Command watch_command(const Claim& claim, const Token& token) {
-    Claim first{{claim.resources.front()}};
-    if (claim.modes.starts_with('1')) first.modes.push_back('1');
+[[nodiscard]] inline Command watch_command(const LockSpec& spec, const Token& token) {
+    LockSpec first{{spec.resources.front()}};
+    if (spec.modes.starts_with('1')) first.modes.push_back('1');
     return {Command::Kind::watch,
             begin_reader_script(watch_script, first, token.str(), /*with_counters=*/false,
                                 /*with_sets=*/first.has_readers()),
@@ -104,12 +104,12 @@ inline constexpr std::int64_t never_waited = fencing_token_max;
 }
 
 /// Builds the release of a lock that reads, or that must last for `rest`.
-[[nodiscard]] inline Command leave_command(const Claim& claim, const Token& token,
+[[nodiscard]] inline Command leave_command(const LockSpec& spec, const Token& token,
                                            std::chrono::milliseconds rest = {}) {
-    RequestWriter writer = begin_reader_script(leave_script, claim, token.str(),
-                                               /*with_counters=*/false, /*with_sets=*/claim.has_readers());
+    RequestWriter writer = begin_reader_script(leave_script, spec, token.str(),
+                                               /*with_counters=*/false, /*with_sets=*/spec.has_readers());
     writer.arg(rest);
-    writer.companion_keys(claim.awaited(), claim.queue_suffix);
+    writer.companion_keys(spec.awaited(), spec.queue_suffix);
     return {Command::Kind::release, std::move(writer), &leave_script};
 }
 

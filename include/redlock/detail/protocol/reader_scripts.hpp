@@ -233,7 +233,7 @@ inline constexpr Script reader_commit_script{15,
 
 /// ARGV: token, modes, ttl, fence_ttl, with fencing our ceiling per resource and perhaps the number to raise
 /// it to, and optionally 'exactly' or 'restore'. Extends like extend_text, or with 'restore' puts back like
-/// put_back_text. A reader compares its ceiling with the floor, and its end is never lowered, because other
+/// restore_text. A reader compares its ceiling with the floor, and its end is never lowered, because other
 /// threads may rely on it. If the node has missed our share(), 'restore' replaces the writer's key.
 /// A raise leaves its leading zero only in the counters of resources that we write.
 inline constexpr std::string_view reader_extend_text = R"(

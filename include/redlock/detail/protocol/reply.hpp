@@ -91,7 +91,7 @@ struct Ballot {
     ///   - acquire, adopt or probe, denied: the resource's index from 1, its PTTL in ms, and (except for
     ///     adopt) a digest of the holder's token;
     ///   - extend, if the keys already last long enough: their PTTL in ms;
-    ///   - put-back, denied: the resource's index from 1 and its PTTL; absent: the counter above the ceiling;
+    ///   - restore, denied: the resource's index from 1 and its PTTL; absent: the counter above the ceiling;
     ///   - release: four numbers for each waiter that it notified; see rivals_in();
     ///   - enlist: the holder's PTTL in ms, the waiter's rank, a digest of the holder's token;
     ///   - vacancies: the waiter's rank, then the time in ms until each permit is free;
@@ -103,7 +103,8 @@ struct Ballot {
     // The node fills in the rest.
     Cause cause = Cause::other;
     bool knows_script = true;  ///< false once the script's text had to be sent
-    bool was_cut = false;      ///< a connection has ended with the request in flight, so it may have run (R9)
+    bool lost_connection =
+        false;                 ///< a connection has ended with the request in flight, so it may have run (R9)
     std::uint64_t server = 0;  ///< the server that was asked, see server_of(); 0 if none or unknown
     std::chrono::microseconds latency{0};
     /// ClockWatch::jumped() when the node answered or, until then, when it was asked (R35).
@@ -168,8 +169,8 @@ using Ballots = PerNode<Ballot>;
     return answer;
 }
 
-/// Reads the array with which a put-back says what is in its way.
-[[nodiscard]] inline Ballot read_put_back_reply(const Reply& reply) {
+/// Reads the array with which a restore says what is in its way.
+[[nodiscard]] inline Ballot read_restore_reply(const Reply& reply) {
     Ballot answer = read_acquire_reply(reply);
     if (answer.vote == Vote::denied && answer.values.size() == 2) return answer;
     const bool has_counter =
@@ -246,8 +247,8 @@ using Ballots = PerNode<Ballot>;
         case ReplyForm::peek: return read_peek_reply(reply);
         case ReplyForm::time: return read_time_reply(reply);
         case ReplyForm::text: return read_question_reply(reply);
-        case ReplyForm::put_back:
-            if (reply.kind == Reply::Kind::array) return read_put_back_reply(reply);
+        case ReplyForm::restore:
+            if (reply.kind == Reply::Kind::array) return read_restore_reply(reply);
             break;
         case ReplyForm::number: break;
     }

@@ -12,7 +12,7 @@
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/small_vector.hpp"
-#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
@@ -39,9 +39,9 @@ class RequestWriter {
     }
 
     /// Writes each resource's companion_key(), unless the suffix is empty.
-    [[gnu::noinline]] void companion_keys(const Claim& claim, std::string_view suffix) {
+    [[gnu::noinline]] void companion_keys(const LockSpec& spec, std::string_view suffix) {
         if (suffix.empty()) return;
-        for (const std::string& resource : claim.resources) {
+        for (const std::string& resource : spec.resources) {
             const auto pieces = companion_key(resource, suffix);
             note_secret();
             begin_argument(pieces[0].size() + pieces[1].size() + pieces[2].size() + pieces[3].size());

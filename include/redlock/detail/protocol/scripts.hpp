@@ -132,7 +132,7 @@ inline constexpr Script extend_script{
 ///   - 1 if the node has all keys now;
 ///   - {-1, the counter} if that is above our ceiling;
 ///   - otherwise {0, i, its PTTL} if someone else has resource `i`.
-inline constexpr std::string_view put_back_text = R"(
+inline constexpr std::string_view restore_text = R"(
 local fenced = #ARGV > 2
 local k = fenced and #KEYS / 2 or #KEYS
 local lefts, free, above, rival = {}, {}, 0, nil
@@ -160,7 +160,7 @@ for i = 1, k do
 end
 if above > 0 then return {-1, above} end
 return rival or 1)";
-inline constexpr Script put_back_script{5, {lua::ask, lua::counters, lua::set_counter, put_back_text}};
+inline constexpr Script restore_script{5, {lua::ask, lua::counters, lua::set_counter, restore_text}};
 
 /// ARGV: token, then the resources' queues if waiters are to be notified. The queues are not KEYS, because a
 /// client without permission for them must still be able to release. Deletes only the keys that are ours, and

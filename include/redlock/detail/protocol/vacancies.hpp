@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "redlock/detail/base/loops.hpp"
-#include "redlock/detail/protocol/claim.hpp"
 #include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
@@ -21,7 +21,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Writes the start of an EVALSHA whose keys are the first `permits` of the pool, the counters of the
 /// `counted` ones and, `with_queue`, its queue.
-[[nodiscard]] inline RequestWriter begin_pool_script(const Script& script, const Claim& pool,
+[[nodiscard]] inline RequestWriter begin_pool_script(const Script& script, const LockSpec& pool,
                                                      std::size_t permits, bool with_queue,
                                                      std::span<const Yielded> counted = {}) {
     const std::size_t key_count = permits + counted.size() + (with_queue ? 1 : 0);
@@ -34,13 +34,13 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return writer;
 }
 
-[[nodiscard]] inline Command vacancies_command(const Claim& pool) {
+[[nodiscard]] inline Command vacancies_command(const LockSpec& pool) {
     return {Command::Kind::vacancies,
             begin_pool_script(vacancies_script, pool, pool.permits, /*with_queue=*/false), &vacancies_script};
 }
 
 /// Like enlist_command(), with the reply of vacancies_command().
-[[nodiscard]] inline Command permit_enlist_command(const Claim& pool, std::string_view waiter,
+[[nodiscard]] inline Command permit_enlist_command(const LockSpec& pool, std::string_view waiter,
                                                    std::int64_t since, std::chrono::milliseconds life,
                                                    std::span<const Yielded> yielded = {}) {
     RequestWriter writer = begin_pool_script(vacancies_script, pool, pool.permits, /*with_queue=*/true,
@@ -54,7 +54,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 }
 
 /// With `passes_notice`, the next waiter gets this one's notice if a permit is free.
-[[nodiscard]] inline Command permit_delist_command(const Claim& pool, std::string_view waiter,
+[[nodiscard]] inline Command permit_delist_command(const LockSpec& pool, std::string_view waiter,
                                                    bool passes_notice) {
     RequestWriter writer =
         begin_pool_script(permit_delist_script, pool, passes_notice ? pool.permits : 0, /*with_queue=*/true);
@@ -64,7 +64,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Passes the notice for a permit that the waiter does not know to the waiters behind it. If it went back to
 /// the front, two such waiters would pass it to each other for ever.
-[[nodiscard]] inline Command pass_notice_command(const Claim& pool, std::string_view waiter,
+[[nodiscard]] inline Command pass_notice_command(const LockSpec& pool, std::string_view waiter,
                                                  std::int64_t since, std::size_t permit) {
     RequestWriter writer;
     writer.arg("EVALSHA").arg(sha1_of(permit_delist_script)).arg(std::int64_t{2});

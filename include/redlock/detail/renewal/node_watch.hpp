@@ -23,47 +23,48 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Asks each node, once per Options::watch_interval, whether it still has its *witness*: the renewed lease
+/// Asks each node, once per Options::watch_interval, whether it still has its *canary*: the renewed lease
 /// whose keys it has had for the longest time. A younger key could hide that the node was flushed. Driver
 /// only, unless noted.
 template <class = Lazy>
 class NodeWatch {
    public:
     NodeWatch(Scheduler& scheduler, Renewer<>& renewer, Repairer<>& repairer)
-        : scheduler_{scheduler}, renewer_{renewer}, repairer_{repairer}, posts_(scheduler.size()) {}
+        : scheduler_{scheduler}, renewer_{renewer}, repairer_{repairer}, states_(scheduler.size()) {}
 
     /// Asks the nodes that are due. Any thread may start it.
     Task<> look(TimePoint now) {
         co_await scheduler_.next_turn(nullptr);
-        for (std::size_t i = 0; i < posts_.size(); ++i) scheduler_.transport().spare_seeds(i);
+        for (std::size_t i = 0; i < states_.size(); ++i) scheduler_.transport().spare_seeds(i);
         if (scheduler_.nodes().have_unanswered()) co_await scheduler_.after_io();
         std::vector<LeasePtr> leases;
-        for (std::size_t i = 0; i < posts_.size(); ++i) {
-            Post& post = posts_[i];
-            if (!post.witness || post.witness->state() != LeaseState::held || !is_trusted(i)) {
+        for (std::size_t i = 0; i < states_.size(); ++i) {
+            CanaryState& state = states_[i];
+            if (!state.canary || state.canary->state() != LeaseState::held || !has_kept_canary(i)) {
                 if (leases.empty()) leases = renewer_.renewed();
-                choose_witness(i, leases);
+                choose_canary(i, leases);
             }
-            if (!post.witness || post.is_asking) continue;
+            if (!state.canary || state.is_asking) continue;
             if (const auto due = served_until(i); due && !has_passed(*due, now)) {
                 renewer_.watch_nodes_by(*due);
             } else {
-                scheduler_.start_chore(ask(i, now));
+                scheduler_.start_background_task(ask(i, now));
             }
         }
     }
 
     /// Call it when a node is suspected or reachable again. Only the leases that it may lack send anything.
     void on_node_back(std::size_t i) noexcept try {
-        if (!posts_[i].has_repair_planned && renewer_.renews_any()) scheduler_.start_chore(repair_all(i));
+        if (!states_[i].has_repair_planned && renewer_.renews_any())
+            scheduler_.start_background_task(repair_all(i));
     } catch (const std::bad_alloc&) {
-        posts_[i].has_answered = false;  // so that its next answer leads here again
+        states_[i].has_answered = false;  // so that its next answer leads here again
     }
 
    private:
-    struct Post {
-        LeasePtr witness;
-        std::uint64_t since = 0;  ///< see Presence::since()
+    struct CanaryState {
+        LeasePtr canary;
+        std::uint64_t since = 0;  ///< see KeyAcks::since()
         std::optional<TimePoint> asked_at;
         RoundPtr question;  ///< the last one
         bool is_asking = false;
@@ -71,43 +72,43 @@ class NodeWatch {
         bool has_repair_planned = false;
         std::uint64_t suspicions = 0;  ///< at the start of the last repairs
         RepairDelay delay;
-        Returns returns;
+        FlapDamper damper;
     };
 
     [[nodiscard]] std::chrono::nanoseconds interval() const noexcept {
         return scheduler_.options().watch_interval;
     }
 
-    /// Returns true if the node should have had its witness ever since that was chosen.
-    [[nodiscard]] bool is_trusted(std::size_t i) const {
-        const Post& post = posts_[i];
-        return post.witness->grant->presence.since(i) == post.since &&
-               scheduler_.nodes()[i].trust.covers(post.since);
+    /// Returns true if the node should have had its canary ever since that was chosen.
+    [[nodiscard]] bool has_kept_canary(std::size_t i) const {
+        const CanaryState& state = states_[i];
+        return state.canary->grant->acks.since(i) == state.since &&
+               scheduler_.nodes()[i].data_epoch.covers(state.since);
     }
 
     /// If the node has no lease, any one serves to find out whether it answers.
-    void choose_witness(std::size_t i, const std::vector<LeasePtr>& leases) {
-        Post& post = posts_[i];
-        const Trust& trust = scheduler_.nodes()[i].trust;
-        post.witness = leases.empty() ? nullptr : leases.front();
-        post.since = 0;
+    void choose_canary(std::size_t i, const std::vector<LeasePtr>& leases) {
+        CanaryState& state = states_[i];
+        const DataEpoch& data_epoch = scheduler_.nodes()[i].data_epoch;
+        state.canary = leases.empty() ? nullptr : leases.front();
+        state.since = 0;
         for (const LeasePtr& lease : leases) {
-            const std::uint64_t since = lease->grant->presence.since(i);
-            if (!trust.covers(since) || (post.since != 0 && since > post.since)) continue;
-            post.witness = lease;
-            post.since = since;
+            const std::uint64_t since = lease->grant->acks.since(i);
+            if (!data_epoch.covers(since) || (state.since != 0 && since > state.since)) continue;
+            state.canary = lease;
+            state.since = since;
         }
     }
 
-    /// Returns until when the node needs no question. The witness's grant or extension serves as one. A node
+    /// Returns until when the node needs no question. The canary's grant or extension serves as one. A node
     /// that does not answer is asked twice as often, because the time until the next restart counts from its
     /// return.
     [[nodiscard]] std::optional<TimePoint> served_until(std::size_t i) const {
-        const Post& post = posts_[i];
-        const bool is_well = post.has_answered && scheduler_.nodes()[i].is_up;
-        const Grant& grant = *post.witness->grant;
+        const CanaryState& state = states_[i];
+        const bool is_well = state.has_answered && scheduler_.nodes()[i].is_up;
+        const Grant& grant = *state.canary->grant;
         const RoundSummary& last = grant.last_extension ? *grant.last_extension : *grant.summary;
-        std::optional<TimePoint> asked = post.asked_at;
+        std::optional<TimePoint> asked = state.asked_at;
         if (is_well && last.ballots[i].vote == Vote::granted) {
             const TimePoint sent = grant.last_extension ? grant.last_extended_at : grant.granted_at;
             asked = last_of(sent, asked.value_or(sent));
@@ -117,73 +118,73 @@ class NodeWatch {
     }
 
     Task<> ask(std::size_t i, TimePoint now) {
-        Post& post = posts_[i];
+        CanaryState& state = states_[i];
         Node& node = scheduler_.nodes()[i];
-        post.asked_at = now;
-        post.is_asking = true;
-        const ScopeExit on_end{[&] { post.is_asking = false; }};
-        const LeasePtr witness = post.witness;
-        const std::uint64_t since = post.since;
-        const Claim& claim = witness->current_claim();
-        const bool was_settled = witness->may_put_back(now);
+        state.asked_at = now;
+        state.is_asking = true;
+        const ScopeExit on_end{[&] { state.is_asking = false; }};
+        const LeasePtr canary = state.canary;
+        const std::uint64_t since = state.since;
+        const LockSpec& spec = canary->current_spec();
+        const bool was_settled = canary->may_restore(now);
         const bool was_connected = node.is_up;
         Vote vote = Vote::timeout;
         // The end of an idle connection shows only now, so the question may need a second try.
         for (bool was_up = true; was_up && !owes_answer(i);) {
             was_up = node.is_up;
-            post.question = question_for(i, *witness);
-            co_await scheduler_.verdict_of(post.question, nullptr);
-            vote = post.question->ballots[i].vote;
+            state.question = question_for(i, *canary);
+            co_await scheduler_.verdict_of(state.question, nullptr);
+            vote = state.question->ballots[i].vote;
             if (node.is_up) break;
         }
         // A server takes no keys until its sentinels have identified it, so they must be asked (R58).
         const bool had_answered =
-            std::exchange(post.has_answered, is_answer(vote) && node.eligibility.is_identified());
-        if (!post.has_answered) {
+            std::exchange(state.has_answered, is_answer(vote) && node.eligibility.is_identified());
+        if (!state.has_answered) {
             if (node.is_up) node.ensure_connected();  // its seeds may know another master
             renewer_.watch_nodes_by(now + interval() / 2);
             co_return;
         }
         // A release or a share() beside the question explains a no.
         const bool is_unchanged =
-            was_settled && &claim == &witness->current_claim() && witness->may_put_back(scheduler_.now());
-        const bool has_forgotten = vote != Vote::granted && is_unchanged && node.trust.covers(since);
-        if (has_forgotten) node.trust.suspect();
-        const bool is_back = post.returns.on_answer(!had_answered && was_connected, now);
+            was_settled && &spec == &canary->current_spec() && canary->may_restore(scheduler_.now());
+        const bool has_forgotten = vote != Vote::granted && is_unchanged && node.data_epoch.covers(since);
+        if (has_forgotten) node.data_epoch.suspect();
+        const bool is_back = state.damper.on_answer(!had_answered && was_connected, now);
         // Behind a proxy, it may have restarted from a snapshot that has only the older keys.
-        if (is_back && node.eligibility.server() == 0) node.trust.suspect();
+        if (is_back && node.eligibility.server() == 0) node.data_epoch.suspect();
         if (has_forgotten || is_back) on_node_back(i);
     }
 
     /// Questions must not pile up for a node that hangs.
     [[nodiscard]] bool owes_answer(std::size_t i) const {
         const Node& node = scheduler_.nodes()[i];
-        const RoundPtr& last = posts_[i].question;
+        const RoundPtr& last = states_[i].question;
         return last && (node.in_flight.has(*last) || node.unsent.has(*last));
     }
 
-    [[nodiscard]] RoundPtr question_for(std::size_t i, const Lease& witness) const {
+    [[nodiscard]] RoundPtr question_for(std::size_t i, const Lease& canary) const {
         const TimePoint now = scheduler_.now();
         RoundPtr round =
-            scheduler_.context().make_round(watch_command(witness.current_claim(), witness.grant->token), now,
-                                            now + scheduler_.deadlines().limit({.waits_out_stalls = true}));
+            scheduler_.context().make_round(watch_command(canary.current_spec(), canary.grant->token), now,
+                                            now + scheduler_.deadlines().limit({.uses_long_timeout = true}));
         round->wait_for = WaitFor::all;
         round->reconnect_within = std::chrono::ceil<std::chrono::milliseconds>(interval() / 4);
-        for (std::size_t other = 0; other < posts_.size(); ++other) {
+        for (std::size_t other = 0; other < states_.size(); ++other) {
             if (other != i) round->skip(other);
         }
         return round;
     }
 
     Task<> repair_all(std::size_t i) {
-        Post& post = posts_[i];
+        CanaryState& state = states_[i];
         {
-            post.has_repair_planned = true;
-            const ScopeExit on_end{[&] { post.has_repair_planned = false; }};
+            state.has_repair_planned = true;
+            const ScopeExit on_end{[&] { state.has_repair_planned = false; }};
             const TimePoint due = scheduler_.now() + draw_delay(i);
             co_await scheduler_.sleep_until(due, nullptr);
         }
-        post.suspicions = scheduler_.nodes()[i].trust.suspicions();
+        state.suspicions = scheduler_.nodes()[i].data_epoch.suspicions();
         scheduler_.window().start_slowly(Lane::repairs);
         const std::vector<LeasePtr> leases = renewer_.renewed();
         for (std::size_t n = 0; n < leases.size(); ++n) {
@@ -193,9 +194,9 @@ class NodeWatch {
     }
 
     [[nodiscard]] std::chrono::nanoseconds draw_delay(std::size_t i) {
-        Post& post = posts_[i];
-        const bool is_suspected = post.suspicions != scheduler_.nodes()[i].trust.suspicions();
-        const std::chrono::nanoseconds longest = post.delay.next(is_suspected, scheduler_.now());
+        CanaryState& state = states_[i];
+        const bool is_suspected = state.suspicions != scheduler_.nodes()[i].data_epoch.suspicions();
+        const std::chrono::nanoseconds longest = state.delay.next(is_suspected, scheduler_.now());
         return std::chrono::duration_cast<std::chrono::nanoseconds>(scheduler_.context().random_fraction() *
                                                                     longest);
     }
@@ -203,7 +204,7 @@ class NodeWatch {
     Scheduler& scheduler_;
     Renewer<>& renewer_;
     Repairer<>& repairer_;
-    std::vector<Post> posts_;
+    std::vector<CanaryState> states_;
 };
 
 }}}  // namespace redlock::detail

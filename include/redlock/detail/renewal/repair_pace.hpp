@@ -37,7 +37,7 @@ class RepairDelay {
 /// A node *returns* if it answers again on the same connection. A *flaky* one does that all the time, and
 /// would start all repairs again and again. So its returns are put off, for a gap that doubles until it is
 /// steady. They stay apart from RepairDelay, because a few errors must not delay the repairs after a restart.
-class Returns {
+class FlapDamper {
    public:
     /// Call it for each answer. Returns true if it is time to act on the returns so far.
     [[nodiscard]] bool on_answer(bool is_return, TimePoint now) noexcept {

@@ -27,9 +27,9 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// What kept a put-back from succeeding.
-struct Obstacles {
-    explicit Obstacles(const Ballots& ballots = {}) noexcept {
+/// What kept a restore from succeeding.
+struct RestoreResult {
+    explicit RestoreResult(const Ballots& ballots = {}) noexcept {
         for (const Ballot& ballot : ballots) {
             if (ballot.values.empty()) continue;
             const std::int64_t number = ballot.values[ballot.values.size() - 1];
@@ -39,7 +39,7 @@ struct Obstacles {
     }
 
     /// Returns true if another attempt than `before` has the key, whose ttl would have run down otherwise.
-    [[nodiscard]] bool has_new_rival(const Obstacles& before) const noexcept {
+    [[nodiscard]] bool has_new_rival(const RestoreResult& before) const noexcept {
         return !before.rival_ms || (rival_ms >= before.rival_ms && rival_ms >= 0);
     }
 
@@ -71,7 +71,7 @@ class Repairer {
 
     /// Call it when node `i` is suspected or reachable again.
     void on_node_back(const LeasePtr& lease, std::size_t i) noexcept {
-        if (is_whole(*lease, i)) return;
+        if (would_confirm(*lease, i)) return;
         lease->grant->repair.pause = {};
         start(lease);
     }
@@ -92,8 +92,8 @@ class Repairer {
         if (lease->grant->repair.is_running) return;
         try {
             reconnect(*lease);
-            if (count_nodes([&](std::size_t i) { return is_lacking(*lease, i); }) != 0)
-                return scheduler_.start_chore(repair(lease));
+            if (count_nodes([&](std::size_t i) { return gets_restore(*lease, i); }) != 0)
+                return scheduler_.start_background_task(repair(lease));
         } catch (const std::bad_alloc&) {  // end() asks for another try
         }
         end(*lease);
@@ -105,7 +105,7 @@ class Repairer {
         RepairState& state = lease.grant->repair;
         state.is_running = state.is_confirmed = false;
         const auto is_open = [&](std::size_t i) {
-            return scheduler_.nodes()[i].is_up && !is_whole(lease, i);
+            return scheduler_.nodes()[i].is_up && !would_confirm(lease, i);
         };
         if (count_nodes(is_open) == 0) {
             state.pause = {};
@@ -123,8 +123,8 @@ class Repairer {
         const ScopeExit on_end{[&] { end(*lease); }};
         const TimePoint began = scheduler_.now();
         TimePoint rival_since = began;
-        for (Obstacles before;;) {
-            const Obstacles found = co_await overcome(lease, before, began);
+        for (RestoreResult before;;) {
+            const RestoreResult found = co_await repair_once(lease, before, began);
             const bool has_new_rival = found.has_new_rival(std::exchange(before, found));
             if (found.counter != 0) continue;
             if (!found.rival_ms) co_return;
@@ -137,37 +137,37 @@ class Repairer {
 
     /// Lets a quorum confirm the lease unless one just has, raises the ceiling if `known` calls for it, and
     /// puts the keys back. Returns no obstacle if it is of no use to go on.
-    Task<Obstacles> overcome(LeasePtr lease, Obstacles known, TimePoint began) {
+    Task<RestoreResult> repair_once(LeasePtr lease, RestoreResult known, TimePoint began) {
         Slot slot = Slot::for_lease(scheduler_, scheduler_.detached_call(), Lane::repairs,
-                                    lease->valid_until(), *lease->claim);
+                                    lease->valid_until(), *lease->spec);
         const Verdict admitted = co_await slot;
-        if (admitted != Verdict::success) co_return Obstacles{};
+        if (admitted != Verdict::success) co_return RestoreResult{};
         std::int64_t raise_to = 0;
         if (known.counter != 0) {
             raise_to = raise_above(*lease, known.counter, scheduler_.now() - began);
-            if (raise_to == 0) co_return Obstacles{};
+            if (raise_to == 0) co_return RestoreResult{};
         }
         while (raise_to != 0 || !is_on_quorum(*lease)) {
             const bool is_confirmed = co_await extender_.confirm(lease, raise_to);
-            if (!is_confirmed) co_return Obstacles{};
+            if (!is_confirmed) co_return RestoreResult{};
             lease->grant->repair.is_confirmed = true;
             raise_to = 0;
-            REDLOCK_MARK("quorum_outruns_put_backs",
-                         do_put_backs_queue_ && !scheduler_.deadlines().has_queued());
-            if (!do_put_backs_queue_) slot.adapt();
+            REDLOCK_MARK("quorum_outruns_restores",
+                         do_restores_queue_ && !scheduler_.deadlines().has_queued());
+            if (!do_restores_queue_) slot.adapt();
         }
-        if (!lease->may_put_back(scheduler_.now())) co_return Obstacles{};
-        const auto round = rounds_.put_back(*lease);
+        if (!lease->may_restore(scheduler_.now())) co_return RestoreResult{};
+        const auto round = rounds_.restore(*lease);
         reconnect(*lease);
         for (std::size_t i = 0; i < scheduler_.size(); ++i) {
-            if (!is_lacking(*lease, i)) round->skip(i);
+            if (!gets_restore(*lease, i)) round->skip(i);
         }
         co_await scheduler_.verdict_of(round, nullptr);
-        do_put_backs_queue_ = scheduler_.deadlines().has_queued();
-        co_return Obstacles{round->ballots};
+        do_restores_queue_ = scheduler_.deadlines().has_queued();
+        co_return RestoreResult{round->ballots};
     }
 
-    /// A put-back must not bring back a lock that a quorum has forgotten.
+    /// A restore must not bring back a lock that a quorum has forgotten.
     [[nodiscard]] bool is_on_quorum(const Lease& lease) const {
         return lease.grant->repair.is_confirmed &&
                lease.grant->suspicions_at_quorum == scheduler_.nodes().suspicions() &&
@@ -175,7 +175,7 @@ class Repairer {
     }
 
     /// Returns the number to raise the ceiling to, or 0 if the counters have no room. A rival's next attempt
-    /// proposes its wall clock in microseconds, so the margin must last until the put-back. It grows with
+    /// proposes its wall clock in microseconds, so the margin must last until the restore. It grows with
     /// each try, and stays small because the counters are then that far ahead of the clocks.
     [[nodiscard]] std::int64_t raise_above(const Lease& lease, std::int64_t counter,
                                            std::chrono::nanoseconds elapsed) const {
@@ -183,7 +183,7 @@ class Repairer {
         if (ceiling.pending() != 0) return ceiling.pending();
         std::int64_t largest = std::max(counter, lease.ceiling_range().second);
         for (std::size_t i = 0; i < scheduler_.size(); ++i)
-            largest = std::max(largest, lease.grant->presence.drawn(i));
+            largest = std::max(largest, lease.grant->acks.drawn(i));
         const auto margin = std::chrono::ceil<std::chrono::microseconds>(
             shortest_pause + 2 * std::min(elapsed, scheduler_.deadlines().round_time()));
         constexpr auto room = static_cast<std::int64_t>(fencing_token_max - (std::uint64_t{1} << 32U));
@@ -198,22 +198,22 @@ class Repairer {
     }
 
     [[nodiscard]] bool has_keys(const Lease& lease, std::size_t i) const {
-        return scheduler_.nodes()[i].trust.covers(lease.grant->presence.since(i));
+        return scheduler_.nodes()[i].data_epoch.covers(lease.grant->acks.since(i));
     }
 
     /// Returns true if the node would confirm an extension.
-    [[nodiscard]] bool is_whole(const Lease& lease, std::size_t i) const {
-        const std::int64_t drawn = lease.grant->presence.drawn(i);
+    [[nodiscard]] bool would_confirm(const Lease& lease, std::size_t i) const {
+        const std::int64_t drawn = lease.grant->acks.drawn(i);
         REDLOCK_MARK("ahead_for_one_resource", has_keys(lease, i) && drawn > lease.ceiling_range().first &&
                                                    drawn <= lease.ceiling_range().second);
         return has_keys(lease, i) && (drawn == 0 || drawn <= lease.ceiling_range().first);
     }
 
     [[nodiscard]] bool misses_keys(const Lease& lease, std::size_t i) const {
-        return !is_whole(lease, i) && !lease.grant->presence.is_awaited(i);
+        return !would_confirm(lease, i) && !lease.grant->acks.is_awaited(i);
     }
 
-    /// Starts to connect to the nodes that miss the keys. Call it before is_lacking().
+    /// Starts to connect to the nodes that miss the keys. Call it before gets_restore().
     void reconnect(const Lease& lease) {
         const std::chrono::milliseconds interval = scheduler_.options().watch_interval;
         for (std::size_t i = 0; i < scheduler_.size(); ++i) {
@@ -225,9 +225,9 @@ class Repairer {
         }
     }
 
-    /// Returns true if the node is to get a put-back. One that is down or hung gets nothing. But a new lease
+    /// Returns true if the node is to get a restore. One that is down or hung gets nothing. But a new lease
     /// gives a connect its chance, because its own acquire may have ended the last connection.
-    [[nodiscard]] bool is_lacking(const Lease& lease, std::size_t i) const {
+    [[nodiscard]] bool gets_restore(const Lease& lease, std::size_t i) const {
         if (!misses_keys(lease, i)) return false;
         const Node& node = scheduler_.nodes()[i];
         const bool is_connecting = !node.is_up && node.connect_state == Sent::connecting;
@@ -249,7 +249,7 @@ class Repairer {
     Extender<>& extender_;
     Renewer<>& renewer_;
     /// The node under repair has twice the quorum's work, so a quick quorum is then no reason to send more.
-    bool do_put_backs_queue_ = false;
+    bool do_restores_queue_ = false;
 };
 
 }}}  // namespace redlock::detail

@@ -261,7 +261,7 @@ class ModelReaders {
         return longest > 0 && !restores ? ModelReply::numbers({1, longest}) : reply;
     }
 
-    /// Returns why a resource cannot be extended or put back, in the form that a put-back gives it.
+    /// Returns why a resource cannot be extended or put back, in the form that a restore gives it.
     [[nodiscard]] std::optional<ModelReply> refusal(std::size_t i, std::int64_t raised) {
         if (!is_open(i) && !store_.has(keys_[i], token())) return not_ours(i);
         if (fences_ != 0) {
@@ -275,7 +275,7 @@ class ModelReaders {
         return std::nullopt;
     }
 
-    /// Writes what an extension or a put-back asks for. Returns the longest ttl that needed no change, or 0.
+    /// Writes what an extension or a restore asks for. Returns the longest ttl that needed no change, or 0.
     std::int64_t hold(const std::vector<std::size_t>& resources, std::int64_t raised, bool is_exact) {
         if (!resources.empty()) store_.before_write();
         std::int64_t longest = 0;

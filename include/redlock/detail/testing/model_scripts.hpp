@@ -52,8 +52,8 @@ class ModelScripts {
             scope.arguments = scope.arguments.first(scope.arguments.size() - 1);
         }
 
-        // For an extend or a put-back, the number of arguments shows whether there are counters.
-        const bool holds = is_extend || &script == &put_back_script;
+        // For an extend or a restore, the number of arguments shows whether there are counters.
+        const bool holds = is_extend || &script == &restore_script;
         const bool is_adopt = &script == &adopt_script;
         if (&script == &fenced_acquire_script || &script == &commit_script || is_adopt ||
             &script == &peek_script || (holds && scope.arguments.size() > 2)) {
@@ -65,7 +65,7 @@ class ModelScripts {
         if (is_adopt) return adopt(scope);
         if (&script == &commit_script) return commit(scope);
         if (is_extend) return extend(scope);
-        if (&script == &put_back_script) return put_back(scope);
+        if (&script == &restore_script) return restore(scope);
         return &script == &release_script ? release(scope) : acquire(scope);
     }
 
@@ -90,7 +90,7 @@ class ModelScripts {
         if (&script == &acquire_script) return count != 1;
         if (&script == &fenced_acquire_script) return count >= 3 + k;
         if (&script == &adopt_script || &script == &commit_script) return count >= 2 + k;
-        if (&script == &extend_script || &script == &put_back_script) return count >= (k == 0 ? 2 : 3 + k);
+        if (&script == &extend_script || &script == &restore_script) return count >= (k == 0 ? 2 : 3 + k);
         if (&script == &peek_script) return k == 1 && count == 1;
         return count >= 1;
     }
@@ -165,7 +165,7 @@ class ModelScripts {
     }
 
     /// Returns the refusal if the key belongs to another client or its counter is above the ceiling, in the
-    /// form that a put-back gives it.
+    /// form that a restore gives it.
     [[nodiscard]] std::optional<ModelReply> refusal(const Scope& scope, std::size_t i) {
         const std::string_view key = scope.resources[i];
         if (!store_.has(key, scope.arguments[0]) && store_.exists(key))
@@ -209,7 +209,7 @@ class ModelScripts {
         return ModelReply::number(1);
     }
 
-    ModelReply put_back(const Scope& scope) {
+    ModelReply restore(const Scope& scope) {
         ModelReply reply = ModelReply::number(1);
         std::vector<std::size_t> open;
         for (std::size_t i = 0; i < scope.resources.size(); ++i) {

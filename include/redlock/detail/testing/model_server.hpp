@@ -15,7 +15,7 @@
 
 #include "redlock/clock.hpp"
 #include "redlock/detail/base/format.hpp"
-#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/detail/testing/model_redis.hpp"
 #include "redlock/detail/testing/resp.hpp"
 

@@ -54,7 +54,7 @@ struct ModelReply {
             elements.push_back(waiters[i]);
     }
 
-    /// Adds one resource's obstacle to the reply of a put-back: the largest counter wins, and then the first
+    /// Adds one resource's obstacle to the reply of a restore: the largest counter wins, and then the first
     /// rival.
     void add_obstacle(const ModelReply& other) {
         const bool is_counter = other.elements[0] == -1;

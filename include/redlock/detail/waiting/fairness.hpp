@@ -68,13 +68,13 @@ class Fairness {
     /// Returns true if the waiters have held back for this reply. `now_us` is the wall clock.
     bool on_reply(HeadStart given, std::int64_t now_us) {
         const auto awaits = [&](const auto& each) { return each.permit == given.permit && !each.rivals; };
-        const bool has_held_back = drop_if(open_, awaits) > 0;
+        const bool has_awaited_reply = drop_if(open_, awaits) > 0;
         quiet_replies_ = given.rivals || is_yielding(given.began) ? 0 : quiet_replies_ + 1;
-        if (!given.rivals) return has_held_back;
+        if (!given.rivals) return has_awaited_reply;
         // A busy process of 0.2 to 0.4 yields once per streak, so it gets no more than that.
         const bool is_old = given.rivals->head_start.count() == 0;
-        if (is_old && has_served_old_rival_) return has_held_back;
-        has_served_old_rival_ = is_old && has_held_back;
+        if (is_old && has_served_old_rival_) return has_awaited_reply;
+        has_served_old_rival_ = is_old && has_awaited_reply;
         const std::chrono::microseconds age{now_us - std::min(given.rivals->since_us, now_us)};
         const auto of_old = age / tuning::part_of_age + tuning::timer_lateness;
         const auto length = is_old ? of_old : given.rivals->head_start;
@@ -84,7 +84,7 @@ class Fairness {
                    (each.permit == given.permit || each.rivals->since_us == given.rivals->since_us);
         });
         open_.push_back(std::move(given));
-        return has_held_back;
+        return has_awaited_reply;
     }
 
     /// A rival has had its chance: it holds the permit, the counters have risen, or a notice has come back.

@@ -17,16 +17,16 @@
 #include "redlock/detail/lock/pools.hpp"
 #include "redlock/detail/protocol/backlog_shares.hpp"
 #include "redlock/detail/waiting/fairness.hpp"
-#include "redlock/detail/waiting/line.hpp"
 #include "redlock/detail/waiting/outage.hpp"
 #include "redlock/detail/waiting/tuning.hpp"
+#include "redlock/detail/waiting/wait_list.hpp"
 #include "redlock/detail/waiting/waiter.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Only LocalQueues changes it, under its mutex.
 struct LocalQueue {
-    Line line;
+    WaitList wait_list;
     Fairness fairness;
     Gaps gaps;
     Outage outage;
@@ -38,9 +38,9 @@ struct LocalQueue {
     bool is_open = true;                 ///< no attempt has failed since the last grant or local release
     /// Set when a local call queues. An unlock that finds no waiter clears it, and waits briefly for one.
     bool had_local_contention = false;
-    std::optional<TimePoint> taken_until;       ///< the holder's end, by the last denial
-    std::optional<TimePoint> polled_until;      ///< a holder notified nobody, so waiters poll until then
-    std::chrono::nanoseconds attempt_takes{0};  ///< a cautious estimate, from the recent attempts
+    std::optional<TimePoint> taken_until;          ///< the holder's end, by the last denial
+    std::optional<TimePoint> polled_until;         ///< a holder notified nobody, so waiters poll until then
+    std::chrono::nanoseconds attempt_estimate{0};  ///< a cautious estimate, from the recent attempts
 
     /// Call it before a waiter joins an empty line.
     void begin_afresh() noexcept {
@@ -51,13 +51,13 @@ struct LocalQueue {
 
     /// Learns how long an attempt takes. One stall adds little, but a slowdown that lasts is soon known.
     void note_attempt(std::chrono::nanoseconds took, std::chrono::nanoseconds round_trip) noexcept {
-        const auto most = 2 * std::max(attempt_takes, round_trip) + tuning::timer_lateness;
-        attempt_takes =
-            std::max(std::min(took, most), attempt_takes - attempt_takes / tuning::estimate_decay);
+        const auto most = 2 * std::max(attempt_estimate, round_trip) + tuning::timer_lateness;
+        attempt_estimate =
+            std::max(std::min(took, most), attempt_estimate - attempt_estimate / tuning::estimate_decay);
     }
 
     void note_grant(const LeasePtr& lease) noexcept {
-        (lease->claim->awaited().is_exclusive() ? held : shared) = lease;
+        (lease->spec->awaited().is_exclusive() ? held : shared) = lease;
         passes = 0;
         is_open = true;
         taken_until.reset();
@@ -73,17 +73,17 @@ struct LocalQueue {
 
     /// A few tokens more cost nothing, and spare a short phase of writers a second attempt.
     [[nodiscard]] std::int64_t tokens_for(const Waiter& waiter) const noexcept {
-        const auto waiting = static_cast<std::int64_t>(std::min(line.size(), tuning::streak_max));
-        return waiter.claim->is_exclusive() ? std::max(tokens_to_reserve, waiting) : 1;
+        const auto waiting = static_cast<std::int64_t>(std::min(wait_list.size(), tuning::streak_max));
+        return waiter.spec->is_exclusive() ? std::max(tokens_to_reserve, waiting) : 1;
     }
 
     /// Returns until when a local holder keeps the waiter in line, if one does. A writer gives the readers
     /// before it a moment, so that it can follow their release. Then it enlists, to keep new readers out.
     [[nodiscard]] std::optional<TimePoint> held_until(const Waiter& waiter, TimePoint now) const {
         if (held && held->remaining(now).count() > 0) return held->valid_until();
-        if (!shared || !waiter.claim->is_exclusive()) return std::nullopt;
+        if (!shared || !waiter.spec->is_exclusive()) return std::nullopt;
         const TimePoint granted = now + -shared->grant->age(now);
-        const TimePoint end = granted + head_start_for(waiter.budget().attempt_takes);
+        const TimePoint end = granted + head_start_for(waiter.budget().attempt_estimate);
         return has_passed(granted, waiter.budget().began) || has_passed(end, now) ? std::nullopt
                                                                                   : std::optional{end};
     }
@@ -96,7 +96,7 @@ struct LocalQueue {
     [[nodiscard]] HeadStarts head_starts_for(const Waiter& waiter, TimePoint now) const {
         HeadStarts binding;
         for (const HeadStart& each : fairness.head_starts()) {
-            if (fairness.binds(each, waiter.budget(), waiter.claim->only_reads(), now))
+            if (fairness.binds(each, waiter.budget(), waiter.spec->only_reads(), now))
                 binding.emplace_back(each).ends = fairness.end_for(each, waiter.budget());
         }
         return binding;
@@ -105,29 +105,31 @@ struct LocalQueue {
     /// Returns true if the waiter may ask beside the front, if the queue is open.
     [[nodiscard]] bool has_room(const Waiter& waiter, const Engine& engine,
                                 const Pools& pools) const noexcept {
-        if (waiter.claim->permits != 0) return line.count(Place::invited) < pools.free_count(*waiter.claim);
+        if (waiter.spec->permits != 0)
+            return wait_list.count(WaiterState::invited) < pools.free_count(*waiter.spec);
         const auto binds = [&](const HeadStart& each) {
             return fairness.binds(each, waiter.budget(), true, engine.now());
         };
-        return waiter.claim->only_reads() && !held && !line.is_behind_writer(&waiter) &&
-               line.beside_front() < BacklogShares{engine.options().backlog}.parallel_readers() &&
+        return waiter.spec->only_reads() && !held && !wait_list.is_behind_writer(&waiter) &&
+               wait_list.beside_front() < BacklogShares{engine.options().backlog}.parallel_readers() &&
                !any_of(fairness.head_starts(), binds);
     }
 
     /// Returns true if a new waiter may ask the nodes without reaching the front.
     [[nodiscard]] bool asks_on_arrival(const Waiter& waiter, const Engine& engine,
                                        const Pools& pools) const noexcept {
-        if (waiter.claim->is_exclusive() || line.successor() == &waiter) return false;
+        if (waiter.spec->is_exclusive() || wait_list.successor() == &waiter) return false;
         const bool is_short = waiter.budget().is_short();  // it has no time to see how the others fare
-        if (waiter.claim->permits != 0) {
-            const bool is_urgent = is_short && line.beside_front() < waiter.claim->permits;
-            return is_open && line.first_idle() == &waiter && (is_urgent || has_room(waiter, engine, pools));
+        if (waiter.spec->permits != 0) {
+            const bool is_urgent = is_short && wait_list.beside_front() < waiter.spec->permits;
+            return is_open && wait_list.first_idle() == &waiter &&
+                   (is_urgent || has_room(waiter, engine, pools));
         }
         REDLOCK_MARK("short_reader_after_failure", is_short && !is_open);
         // If the nodes are near, a reader rather waits to join the front's group.
         const auto change = tuning::rounds_per_change * engine.deadlines().round_trip();
         const bool will_join =
-            waiter.claim->is_joinable() && change.count() > 0 && change < engine.options().pass_limit;
+            waiter.spec->is_joinable() && change.count() > 0 && change < engine.options().pass_limit;
         return (is_short || (is_open && !will_join)) && has_room(waiter, engine, pools);
     }
 };

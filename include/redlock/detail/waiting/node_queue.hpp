@@ -38,9 +38,9 @@
 namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// A waiter's place in the queues on the nodes. Only NodeQueue changes it.
-class Enlistment {
+class QueueEntry {
    public:
-    explicit Enlistment(Waiter& waiter) : waiter_{waiter} {}
+    explicit QueueEntry(Waiter& waiter) : waiter_{waiter} {}
 
     /// Returns how many nodes have notified it since it enlisted.
     [[nodiscard]] std::size_t notices() const noexcept { return notified_by_.size(); }
@@ -81,10 +81,10 @@ class NodeQueue {
 
     /// Adds the waiter to the queues on all nodes, unless something is free that no rival has a head start
     /// for. `planned` is when it would go on if there were no queues.
-    Task<Enlisted> enlist(Enlistment& own, TimePoint planned) {
+    Task<Enlisted> enlist(QueueEntry& own, TimePoint planned) {
         REDLOCK_ASSERT(engine_.is_driver());
         Waiter& waiter = own.waiter_;
-        if (!waiter.claim->has_queues()) co_return Enlisted{Found::no_queue, planned};
+        if (!waiter.spec->has_queues()) co_return Enlisted{Found::no_queue, planned};
         // Wait until a quorum can notify us. If that takes too long, the waiter joins on a later try.
         listen();
         const TimePoint limit = first_of(planned, engine_.now() + engine_.deadlines().round_time());
@@ -99,9 +99,9 @@ class NodeQueue {
         note_refusals(own, round->ballots);
         if (verdict != Verdict::success && round->tally.denied() <= engine_.size() - quorum())
             co_return Enlisted{Found::no_queue, planned};
-        Enlisted result = verdict != Verdict::success  ? on_free(own, planned)
-                          : waiter.claim->permits == 0 ? on_queued(own, *round, given, planned)
-                                                       : on_vacancies(own, *round, given, planned);
+        Enlisted result = verdict != Verdict::success ? on_free(own, planned)
+                          : waiter.spec->permits == 0 ? on_queued(own, *round, given, planned)
+                                                      : on_vacancies(own, *round, given, planned);
         if (result.found != Found::head_start && covers(given, own.permit_.value_or(0)))
             queues_.note_rival_served(waiter, own.permit_.value_or(0), /*is_notice=*/false);
         result.check_at = first_of(result.check_at, waiter.budget().last_start());
@@ -109,15 +109,15 @@ class NodeQueue {
     }
 
     /// `failed` is the round that has ended the attempt, if it has failed.
-    void on_attempt_ended(Enlistment& own, const Round* failed) {
-        const Claim& claim = *own.waiter_.claim;
-        const bool has_missed = own.notices() >= quorum() && own.permit_ < claim.permits;  // or no permit
+    void on_attempt_ended(QueueEntry& own, const Round* failed) {
+        const LockSpec& spec = *own.waiter_.spec;
+        const bool has_missed = own.notices() >= quorum() && own.permit_ < spec.permits;  // or no permit
         own.permit_.reset();
-        if (failed != nullptr && claim.permits == 0) {
+        if (failed != nullptr && spec.permits == 0) {
             if (failed->tally.denied() >= quorum()) own.quick_attempts_ = 0;
             // A writer behind readers stays in the queues, or new readers would get in (R47).
             const auto names_readers = [](const Ballot& each) { return each.holder() == held_by_readers; };
-            if (!claim.has_readers() && any_of(failed->ballots, names_readers)) return;
+            if (!spec.has_readers() && any_of(failed->ballots, names_readers)) return;
         }
         delist(own, /*found_no_permit=*/failed != nullptr);
         if (has_missed) ++own.misses_;
@@ -125,59 +125,59 @@ class NodeQueue {
 
     /// Removes the waiter from the queues. An unused notice goes to the next waiter, unless this one
     /// `found_no_permit`, or the next could take a permit that is left to a rival.
-    void delist(Enlistment& own, bool found_no_permit = false) {
+    void delist(QueueEntry& own, bool found_no_permit = false) {
         if (own.number_ == 0) return;
         REDLOCK_ASSERT(engine_.is_driver() && enlisted_.contains(own.number_));
         own.notified_by_.clear();
         const std::uint64_t number = std::exchange(own.number_, 0);
         enlisted_.erase(number);
         events_.request_turn_at(keep_listening());
-        const Claim& claim = *own.waiter_.claim;
+        const LockSpec& spec = *own.waiter_.spec;
         const std::string name = name_of(own, number);
-        if (claim.permits == 0) return engine_.submit(unawaited(delist_command(claim, name)));
+        if (spec.permits == 0) return engine_.submit(unawaited(delist_command(spec, name)));
         const bool passes_notice = !found_no_permit && queues_.head_starts_for(own.waiter_).empty();
-        engine_.submit(unawaited(permit_delist_command(claim, name, passes_notice)));
+        engine_.submit(unawaited(permit_delist_command(spec, name, passes_notice)));
     }
 
     void on_notice(std::size_t node, std::string_view payload) {
         REDLOCK_ASSERT(engine_.is_driver());
         const auto enlisted = enlisted_.find(number_in_notice(payload));
         if (enlisted == enlisted_.end()) return;  // the waiter has left the queue
-        Enlistment& own = *enlisted->second;
+        QueueEntry& own = *enlisted->second;
         const Waiter& waiter = own.waiter_;
-        if (waiter.claim->permits != 0) own.permit_ = permit_in_notice(payload);
-        if (own.permit_ >= waiter.claim->permits) pass_notice(own, node);
+        if (waiter.spec->permits != 0) own.permit_ = permit_in_notice(payload);
+        if (own.permit_ >= waiter.spec->permits) pass_notice(own, node);
         if (has_item(own.notified_by_, node)) return;
         own.notified_by_.push_back(node);  // enlist_round() has made room
         own.report_.reset();
         if (own.notices() == quorum())
             queues_.note_rival_served(waiter, own.permit_.value_or(0), /*is_notice=*/true);
-        if (own.notices() == 1 && reporter_) reporter_->on_notified(waiter.claim);
+        if (own.notices() == 1 && reporter_) reporter_->on_notified(waiter.spec);
         const SuspendedPtr suspended = waiter.wakeup().suspended;
         if (!suspended || suspended->decided) return;
         if (own.notices() >= quorum()) return engine_.resume(*suspended);
         // The other nodes' notices should follow, unless their queues are in a different order.
-        engine_.resume_by(*suspended, engine_.now() + waiter.budget().attempt_takes);
+        engine_.resume_by(*suspended, engine_.now() + waiter.budget().attempt_estimate);
     }
 
     /// A waiter of this process is a rival too if it waits for another list of resources.
-    [[nodiscard]] std::optional<Rivals> rivals_of(const Round& release, const Claim& claim) const noexcept {
+    [[nodiscard]] std::optional<Rivals> rivals_of(const Round& release, const LockSpec& spec) const noexcept {
         return rivals_in(release.ballots, [&](std::int64_t channel, std::int64_t number) {
             REDLOCK_ASSERT(engine_.is_driver());
             if (channel != channel_digest(channel_)) return false;
             const auto own = enlisted_.find(static_cast<std::uint64_t>(number));
-            return own == enlisted_.end() || QueueTable::share_queue(*own->second->waiter_.claim, claim);
+            return own == enlisted_.end() || QueueTable::share_queue(*own->second->waiter_.spec, spec);
         });
     }
 
     /// The client that takes a gap may notify nobody, so the waiter's checks begin as early as its retries.
-    void on_gap(Enlistment& own) const noexcept {
+    void on_gap(QueueEntry& own) const noexcept {
         own.interval_ = tuning::timer_lateness + engine_.options().retry.base / 2;
     }
 
     /// Returns the time for up to two attempts.
     [[nodiscard]] std::chrono::nanoseconds random_rounds(const Waiter& waiter) const {
-        const auto time = 2 * engine_.context().random_fraction() * waiter.budget().attempt_takes;
+        const auto time = 2 * engine_.context().random_fraction() * waiter.budget().attempt_estimate;
         return std::chrono::ceil<std::chrono::nanoseconds>(time);
     }
 
@@ -199,18 +199,18 @@ class NodeQueue {
 
     /// Builds the round that queues the waiter. It gets a new number each time it rejoins, so that
     /// a late request to leave cannot remove it.
-    [[nodiscard]] RoundPtr enlist_round(Enlistment& own, const HeadStarts& given) {
+    [[nodiscard]] RoundPtr enlist_round(QueueEntry& own, const HeadStarts& given) {
         const Waiter& waiter = own.waiter_;
         const auto [since_us, gap] = queues_.read(waiter, [&](const LocalQueue& queue) {
-            return std::pair{queue.line.since_us_of(waiter), queue.gaps.due()};
+            return std::pair{queue.wait_list.since_us_of(waiter), queue.gaps.due()};
         });
         own.notified_by_.clear();
         own.notified_by_.reserve(engine_.size());
         if (own.number_ == 0) {
-            auto needed = head_start_for(waiter.budget().attempt_takes) + gap;
+            auto needed = head_start_for(waiter.budget().attempt_estimate) + gap;
             // A waiter for several resources has probably found another one held, so it asks ever more
             // rarely.
-            if (waiter.claim->resources.size() == 1) {
+            if (waiter.spec->resources.size() == 1) {
                 needed *= 1U << std::min(own.misses_, tuning::misses_max);
             } else if (!std::has_single_bit(own.misses_ + 1)) {
                 needed = tuning::timer_lateness;
@@ -223,17 +223,17 @@ class NodeQueue {
         const TimePoint started = engine_.now();
         const TimePoint deadline =
             first_of(started + engine_.deadlines().round_time(), waiter.budget().last_start());
-        const auto build = waiter.claim->permits == 0 ? enlist_command : permit_enlist_command;
+        const auto build = waiter.spec->permits == 0 ? enlist_command : permit_enlist_command;
         const std::string name = name_of(own, own.number_);
         return engine_.context().make_round(
-            build(*waiter.claim, name, since_us, 2 * longest_interval(), yielded), started, deadline);
+            build(*waiter.spec, name, since_us, 2 * longest_interval(), yielded), started, deadline);
     }
 
-    [[nodiscard]] Enlisted on_free(Enlistment& own, TimePoint planned) const {
+    [[nodiscard]] Enlisted on_free(QueueEntry& own, TimePoint planned) const {
         return {Found::free, ++own.quick_attempts_ <= tuning::quick_attempts_max ? engine_.now() : planned};
     }
 
-    [[nodiscard]] Enlisted on_queued(Enlistment& own, const Round& round, const HeadStarts& given,
+    [[nodiscard]] Enlisted on_queued(QueueEntry& own, const Round& round, const HeadStarts& given,
                                      TimePoint planned) {
         QueueReport report = queue_report_of(round.ballots, quorum(), longest_interval());
         own.quick_attempts_ = 0;
@@ -246,9 +246,9 @@ class NodeQueue {
         return {Found::holder, check_at};
     }
 
-    [[nodiscard]] Enlisted on_vacancies(Enlistment& own, const Round& round, const HeadStarts& given,
+    [[nodiscard]] Enlisted on_vacancies(QueueEntry& own, const Round& round, const HeadStarts& given,
                                         TimePoint planned) {
-        const Claim& pool = *own.waiter_.claim;
+        const LockSpec& pool = *own.waiter_.spec;
         queues_.pools().note_vacancies(pool, round.ballots);
         const QueueReport report = permit_report_of(round.ballots, pool.permits, longest_interval());
         const Candidates found = candidates_of(round.ballots, std::vector<bool>(pool.permits));
@@ -274,10 +274,10 @@ class NodeQueue {
     /// without notifying, so the waiter also checks earlier: soon at first, then less often, but again while
     /// the waiters behind it still have time. The retry policy sets the pace instead if it is the user's own,
     /// or if such holders have been seen.
-    [[nodiscard]] TimePoint plan_check(Enlistment& own, const QueueReport& report, TimePoint started,
+    [[nodiscard]] TimePoint plan_check(QueueEntry& own, const QueueReport& report, TimePoint started,
                                        TimePoint planned) const {
         // PTTL rounds down. The waiters ahead try first; the clamp keeps a wild rank from overflowing.
-        const auto per_waiter = own.waiter_.budget().attempt_takes + tuning::timer_lateness;
+        const auto per_waiter = own.waiter_.budget().attempt_estimate + tuning::timer_lateness;
         const auto stagger = std::clamp<std::int64_t>(report.rank, 0, INT16_MAX) * per_waiter;
         const TimePoint at_end = started + report.free_in + 2 * tuning::timer_lateness + stagger;
         auto interval = own.interval_;
@@ -286,7 +286,7 @@ class NodeQueue {
                 interval = std::clamp(time_until(each.budget().last_start(), started) / 2,
                                       tuning::first_interval, interval);
             };
-            if (interval > tuning::first_interval) queue.line.for_each(shorten);
+            if (interval > tuning::first_interval) queue.wait_list.for_each(shorten);
             return queue.polled_until && !has_passed(*queue.polled_until, started);
         });
         if (polls || engine_.options().retry.decide) return first_of(at_end, planned);
@@ -299,10 +299,10 @@ class NodeQueue {
     }
 
     /// The freed permit is beyond this waiter's pool size. A later waiter may use a larger pool.
-    void pass_notice(const Enlistment& own, std::size_t node) {
+    void pass_notice(const QueueEntry& own, std::size_t node) {
         const Waiter& waiter = own.waiter_;
         const std::string name = name_of(own, own.number_);
-        const auto round = unawaited(pass_notice_command(*waiter.claim, name, waiter.since_us, *own.permit_));
+        const auto round = unawaited(pass_notice_command(*waiter.spec, name, waiter.since_us, *own.permit_));
         for (std::size_t i = 0; i < engine_.size(); ++i) {
             if (i != node) round->skip(i);
         }
@@ -311,7 +311,7 @@ class NodeQueue {
 
     /// Records why nodes refused. A node's last answer stands until it answers again, because the wait may
     /// end in the middle of a round.
-    static void note_refusals(Enlistment& own, const Ballots& ballots) {
+    static void note_refusals(QueueEntry& own, const Ballots& ballots) {
         own.refusals_.resize(ballots.size());
         for (std::size_t i = 0; i < ballots.size(); ++i) {
             const Vote vote = ballots[i].vote;
@@ -320,8 +320,8 @@ class NodeQueue {
         }
     }
 
-    [[nodiscard]] std::string name_of(const Enlistment& own, std::uint64_t number) const {
-        return waiter_name(channel_, *own.waiter_.claim, number, own.misses_ >= tuning::misses_max);
+    [[nodiscard]] std::string name_of(const QueueEntry& own, std::uint64_t number) const {
+        return waiter_name(channel_, *own.waiter_.spec, number, own.misses_ >= tuning::misses_max);
     }
 
     void listen() {
@@ -342,7 +342,7 @@ class NodeQueue {
     LocalQueues& queues_;
     LeaseEvents& events_;
     const Reporter* const reporter_;                 ///< null without an observer
-    std::map<std::uint64_t, Enlistment*> enlisted_;  ///< by number
+    std::map<std::uint64_t, QueueEntry*> enlisted_;  ///< by number
     std::int64_t last_serial_ = 0;
     std::string channel_;
     std::optional<TimePoint> listens_until_;

@@ -13,7 +13,7 @@
 
 #include "redlock/detail/base/list.hpp"
 #include "redlock/detail/base/time_point.hpp"
-#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/detail/waiting/local_queue.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
@@ -27,20 +27,20 @@ class QueueTable {
         return has_remembered_.load(std::memory_order_relaxed);
     }
 
-    [[nodiscard]] static bool share_queue(const Claim& a, const Claim& b) noexcept {
-        return !ByClaimName{}(name_of(a), name_of(b)) && !ByClaimName{}(name_of(b), name_of(a));
+    [[nodiscard]] static bool share_queue(const LockSpec& a, const LockSpec& b) noexcept {
+        return !BySpecName{}(name_of(a), name_of(b)) && !BySpecName{}(name_of(b), name_of(a));
     }
 
     [[nodiscard]] const auto& all() const noexcept { return queues_; }
 
-    [[nodiscard]] LocalQueue* find(const Claim& claim) noexcept {
-        const auto entry = queues_.find(name_of(claim.awaited()));
+    [[nodiscard]] LocalQueue* find(const LockSpec& spec) noexcept {
+        const auto entry = queues_.find(name_of(spec.awaited()));
         return entry != queues_.end() ? &entry->second : nullptr;
     }
 
-    [[nodiscard]] LocalQueue& find_or_add(const Claim& claim) {
-        if (LocalQueue* const queue = find(claim)) return *queue;
-        const Name view = name_of(claim.awaited());
+    [[nodiscard]] LocalQueue& find_or_add(const LockSpec& spec) {
+        if (LocalQueue* const queue = find(spec)) return *queue;
+        const Name view = name_of(spec.awaited());
         auto& [name, entry] =
             *queues_.try_emplace({view.resources, std::string{view.modes}, view.permits}).first;
         entry.name = &name;
@@ -49,7 +49,7 @@ class QueueTable {
     }
 
     void erase_if_unused(LocalQueue& queue) noexcept {
-        if (queue.line.size() > 0 || queue.held || queue.shared || entry_of(queue).kept_until) return;
+        if (queue.wait_list.size() > 0 || queue.held || queue.shared || entry_of(queue).kept_until) return;
         queues_.erase(queues_.find(*entry_of(queue).name));
         queue_count_ = queues_.size();
     }
@@ -77,7 +77,7 @@ class QueueTable {
 
    private:
     struct Entry : LocalQueue {
-        const ClaimName* name = nullptr;
+        const SpecName* name = nullptr;
         std::optional<TimePoint> kept_until;
         Entry* previous = nullptr;
         Entry* next = nullptr;
@@ -90,12 +90,12 @@ class QueueTable {
         std::size_t permits;
     };
     /// Readers and writers share a queue if the nodes keep them in order too (R47).
-    [[nodiscard]] static Name name_of(const Claim& claim) noexcept {
-        const bool is_ordered = claim.has_queues() && claim.resources.size() == 1;
-        return {claim.resources, is_ordered ? std::string_view{} : claim.modes, claim.permits};
+    [[nodiscard]] static Name name_of(const LockSpec& spec) noexcept {
+        const bool is_ordered = spec.has_queues() && spec.resources.size() == 1;
+        return {spec.resources, is_ordered ? std::string_view{} : spec.modes, spec.permits};
     }
 
-    std::map<ClaimName, Entry, ByClaimName> queues_;
+    std::map<SpecName, Entry, BySpecName> queues_;
     List<Entry> remembered_;
     std::optional<TimePoint> next_sweep_;
     std::atomic<bool> has_remembered_{false};

@@ -17,8 +17,8 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 struct TimeBudget {
     TimePoint began;
     std::chrono::nanoseconds wait;
-    std::chrono::nanoseconds attempt_time;      ///< see Deadlines::attempt_time()
-    std::chrono::nanoseconds attempt_takes{0};  ///< a cautious estimate; 0 if unknown
+    std::chrono::nanoseconds attempt_time;         ///< see Deadlines::attempt_time()
+    std::chrono::nanoseconds attempt_estimate{0};  ///< a cautious estimate; 0 if unknown
 
     /// The call may be passed a lease until this time, and no attempt starts later.
     [[nodiscard]] TimePoint wait_ends() const { return began + wait; }
@@ -31,7 +31,7 @@ struct TimeBudget {
 
     /// Returns the last time at which an attempt can start and still be likely to finish within the wait.
     [[nodiscard]] TimePoint last_start() const {
-        return began + (wait - std::min(attempt_time, 2 * attempt_takes + tuning::timer_lateness));
+        return began + (wait - std::min(attempt_time, 2 * attempt_estimate + tuning::timer_lateness));
     }
 };
 
@@ -45,11 +45,11 @@ struct TimeBudget {
 /// [15] [16] Returns a delay with full jitter: `fraction` (0 to 1) of a bound that starts well above one
 /// round and grows with each attempt.
 [[nodiscard]] inline std::chrono::nanoseconds delay_after(std::uint32_t attempts, const RetryPolicy& retry,
-                                                          std::chrono::nanoseconds attempt_takes,
+                                                          std::chrono::nanoseconds attempt_estimate,
                                                           double fraction) {
     const auto cap = static_cast<double>(std::chrono::nanoseconds{retry.cap}.count());
     double bound =
-        static_cast<double>(std::max<std::chrono::nanoseconds>(retry.base, 2 * attempt_takes).count());
+        static_cast<double>(std::max<std::chrono::nanoseconds>(retry.base, 2 * attempt_estimate).count());
     // This avoids std::pow, because <cmath> is large and every user of the header would compile it.
     for (std::uint32_t i = 1; i < attempts && bound < cap; ++i) bound *= retry.multiplier;
     bound = std::min(bound, cap);

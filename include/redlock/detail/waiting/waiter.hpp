@@ -13,21 +13,21 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/lock/lease.hpp"
-#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/detail/waiting/retry.hpp"
 #include "redlock/options.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Where a waiter stands in its process. docs/internals/waiting.md has the picture.
-enum class Place : std::uint8_t {
-    in_line,   ///< it waits for other local calls, which may pass it a lease
-    front,     ///< it deals with the nodes for the whole line
-    resting,   ///< it is at the front, and waits for its next attempt
-    invited,   ///< it may ask beside the front (R56)
-    asking,    ///< it does
-    deciding,  ///< it runs RetryPolicy::decide, which may take long or lock the same resources
-    outside,   ///< it has not joined yet, or has left; no other thread uses it
+enum class WaiterState : std::uint8_t {
+    in_line,     ///< it waits for other local calls, which may pass it a lease
+    front,       ///< it deals with the nodes for the whole line
+    front_idle,  ///< it is at the front, and waits for its next attempt
+    invited,     ///< it may ask beside the front (R56)
+    asking,      ///< it does
+    deciding,    ///< it runs RetryPolicy::decide, which may take long or lock the same resources
+    outside,     ///< it has not joined yet, or has left; no other thread uses it
 };
 
 /// How to wake a waiter that sleeps. A copy stays usable after the waiter is gone.
@@ -46,18 +46,18 @@ struct LocalQueue;
 /// The mutex of LocalQueues guards what can change.
 class Waiter {
    public:
-    Waiter(ClaimPtr what, const LockOptions& options, const TimeBudget& time, std::int64_t wall_us,
+    Waiter(LockSpecPtr what, const LockOptions& options, const TimeBudget& time, std::int64_t wall_us,
            Call* caller)
-        : claim{std::move(what)}, how{options}, since_us{wall_us}, call{caller}, budget_{time} {}
+        : spec{std::move(what)}, how{options}, since_us{wall_us}, call{caller}, budget_{time} {}
 
-    const ClaimPtr claim;
+    const LockSpecPtr spec;
     const LockOptions& how;
     const std::int64_t since_us;  ///< the wall-clock time that ranks it on the nodes
     Call* const call;             ///< may be null
 
-    [[nodiscard]] Place place() const noexcept { return place_.load(std::memory_order_acquire); }
+    [[nodiscard]] WaiterState state() const noexcept { return state_.load(std::memory_order_acquire); }
     [[nodiscard]] bool is_at_front() const noexcept {
-        return place() == Place::front || place() == Place::resting;
+        return state() == WaiterState::front || state() == WaiterState::front_idle;
     }
 
     /// Only the waiter's own call changes these two, so that call needs no mutex to read them.
@@ -78,12 +78,12 @@ class Waiter {
     }
 
    private:
-    friend class Line;  // owns these:
+    friend class WaitList;  // owns these:
     friend class List<Waiter>;
-    std::atomic<Place> place_{Place::outside};  ///< atomic for a thread that spins on it
-    std::uint64_t ticket_ = 0;                  ///< its order of arrival
-    Waiter* previous = nullptr;                 // NOLINT(readability-identifier-naming): List names it
-    Waiter* next = nullptr;                     // NOLINT(readability-identifier-naming)
+    std::atomic<WaiterState> state_{WaiterState::outside};  ///< atomic for a thread that spins on it
+    std::uint64_t ticket_ = 0;                              ///< its order of arrival
+    Waiter* previous = nullptr;  // NOLINT(readability-identifier-naming): List names it
+    Waiter* next = nullptr;      // NOLINT(readability-identifier-naming)
 
     friend class LocalQueues;  // owns these:
     TimeBudget budget_;

@@ -20,7 +20,7 @@
 #include "redlock/detail/lock/lease_events.hpp"
 #include "redlock/detail/lock/pools.hpp"
 #include "redlock/detail/lock/reporter.hpp"
-#include "redlock/detail/waiting/giving_up.hpp"
+#include "redlock/detail/waiting/failure_tracker.hpp"
 #include "redlock/detail/waiting/local_queues.hpp"
 #include "redlock/detail/waiting/node_queue.hpp"
 #include "redlock/detail/waiting/retry.hpp"
@@ -40,21 +40,21 @@ class Waiting {
     [[nodiscard]] NodeQueue<>& node_queue() noexcept { return node_queue_; }
 
     /// Waits until the call has the lock, its wait is over, or a stop is requested.
-    Task<Result<LeasePtr>> acquire(ClaimPtr claim, LockOptions how, Call* call) {
+    Task<Result<LeasePtr>> acquire(LockSpecPtr spec, LockOptions how, Call* call) {
         // On a simulated clock only the transport can wait.
         const bool may_block = engine_.clock().is_real_time() && call != nullptr && call->is_blocking();
         Verdict verdict = Verdict::success;
         if (!may_block) verdict = co_await engine_.next_turn(call);
-        if (verdict == Verdict::cancelled) co_return Failure{errc::cancelled, describe(*claim)};
+        if (verdict == Verdict::cancelled) co_return Failure{errc::cancelled, describe(*spec)};
         const TimeBudget budget{engine_.now(), std::min(how.wait, max_duration), {}};
-        Waiter waiter{std::move(claim), how, budget, engine_.clock().wall_us(), call};
-        Wait wait{waiter, {engine_, queues_, waiter}, Enlistment{waiter}};
-        const Pools::Visit visit{queues_.pools(), *waiter.claim};
+        Waiter waiter{std::move(spec), how, budget, engine_.clock().wall_us(), call};
+        Wait wait{waiter, {engine_, queues_, waiter}, QueueEntry{waiter}};
+        const Pools::Visit visit{queues_.pools(), *waiter.spec};
         const ScopeExit at_end{[this, &wait] { end(wait); }};
         if (queues_.join(waiter)) {
-            hold_back(wait);
+            mark_as_waiting(wait);
             if (may_block) queues_.block_in_line(waiter);
-            if (may_block && waiter.place() == Place::outside) {
+            if (may_block && waiter.state() == WaiterState::outside) {
                 call->has_bypassed_engine = true;
                 co_return queues_.leave(waiter);
             }
@@ -63,7 +63,7 @@ class Waiting {
         // It may have been passed a lease up to this point.
         if (LeasePtr lease = queues_.leave(waiter, result ? *result : nullptr)) co_return lease;
         Failure failure = std::move(result).error();
-        failure.add_details(wait.enlistment.refusals());
+        failure.add_details(wait.entry.refusals());
         co_return failure;
     }
 
@@ -74,28 +74,28 @@ class Waiting {
     /// What only the waiting call itself knows.
     struct Wait {
         Waiter& waiter;
-        GivingUp giving_up;
-        Enlistment enlistment;
+        FailureTracker failures;
+        QueueEntry entry;
         /// Until it has queued, yielded or failed, an attempt gets its full time, even if `wait` is shorter.
-        bool was_held_back = false;
+        bool has_waited = false;
         ArbiterChoice arbiter{};
     };
 
-    void hold_back(Wait& wait) noexcept {
-        if (!std::exchange(wait.was_held_back, true) && reporter_) reporter_->on_waiting(wait.waiter.claim);
+    void mark_as_waiting(Wait& wait) noexcept {
+        if (!std::exchange(wait.has_waited, true) && reporter_) reporter_->on_waiting(wait.waiter.spec);
     }
 
     /// If an exception ended the wait, the waiter may have a lease that nobody collects. That is released.
     void end(Wait& wait) noexcept {
         if (const LeasePtr lease = queues_.leave(wait.waiter)) events_.on_lease_unclaimed(lease);
-        if (wait.was_held_back && reporter_) reporter_->on_wait_ended();
+        if (wait.has_waited && reporter_) reporter_->on_wait_ended();
     }
 
     /// Makes attempts until the call has a result. That is null if the waiter was passed a lease.
     Task<Result<LeasePtr>> contend(Wait& wait) {
-        const ScopeExit delist{[this, &wait] { node_queue_.delist(wait.enlistment); }};
+        const ScopeExit delist{[this, &wait] { node_queue_.delist(wait.entry); }};
         Step step;
-        if (wait.was_held_back) step = co_await wait_in_line(wait, /*has_queued=*/true);
+        if (wait.has_waited) step = co_await wait_in_line(wait, /*has_queued=*/true);
         while (!step) {
             step = co_await let_others_go_first(wait);
             if (!step) step = co_await attempt(wait);
@@ -111,15 +111,15 @@ class Waiting {
         while (const auto suspended = queues_.advance_or_suspend(wait.waiter, has_checked_silence)) {
             has_queued = true;
             const Verdict verdict = co_await engine_.suspend(suspended, wait.waiter.call);
-            if (verdict == Verdict::cancelled) co_return wait.giving_up.cancelled();
+            if (verdict == Verdict::cancelled) co_return wait.failures.cancelled();
             if (verdict == Verdict::success) continue;
             has_checked_silence = has_passed(budget.began + wait.waiter.silence_limit(), engine_.now());
-            const bool is_silent = wait.giving_up.finds_nodes_silent();
-            if (is_silent || wait.giving_up.is_over(budget.wait_ends()))
-                co_return wait.giving_up.reason(is_silent);
+            const bool is_silent = wait.failures.finds_nodes_silent();
+            if (is_silent || wait.failures.is_over(budget.wait_ends()))
+                co_return wait.failures.reason(is_silent);
         }
-        if (wait.waiter.place() == Place::outside) co_return LeasePtr{};
-        if (has_queued && wait.giving_up.is_over(budget.last_start())) co_return wait.giving_up.reason();
+        if (wait.waiter.state() == WaiterState::outside) co_return LeasePtr{};
+        if (has_queued && wait.failures.is_over(budget.last_start())) co_return wait.failures.reason();
         co_return std::nullopt;
     }
 
@@ -129,16 +129,16 @@ class Waiting {
         for (Found found = Found::free;;) {
             // The attempt must follow a release that was just submitted.
             const Verdict verdict = co_await engine_.next_turn(waiter.call);
-            if (verdict == Verdict::cancelled) co_return wait.giving_up.cancelled();
-            const HeadStarts given = queues_.end_rest(waiter);
-            const std::optional<std::size_t> named = wait.enlistment.permit();
+            if (verdict == Verdict::cancelled) co_return wait.failures.cancelled();
+            const HeadStarts given = queues_.end_idle(waiter);
+            const std::optional<std::size_t> named = wait.entry.permit();
             const bool must_yield = named ? covers(given, *named) : !given.empty();
             const bool has_time = !has_passed(waiter.budget().last_start(), engine_.now());
-            if (must_yield && !has_time) co_return wait.giving_up.reason();
+            if (must_yield && !has_time) co_return wait.failures.reason();
             // If a head start has run out, the rival usually holds the lock, so an attempt would be wasted.
-            const bool is_unsure = found == Found::head_start && wait.enlistment.notices() == 0;
+            const bool is_unsure = found == Found::head_start && wait.entry.notices() == 0;
             if (must_yield || (is_unsure && has_time && waiter.is_at_front())) {
-                found = co_await give_way(wait, given);
+                found = co_await yield_to_rivals(wait, given);
             } else if (const auto gap = queues_.take_gap(waiter); gap.count() > 0) {
                 co_await leave_gap(wait, gap);
             } else {
@@ -148,18 +148,19 @@ class Waiting {
     }
 
     /// Waits for the release's reply, and for the rival's attempt, which an enlist would delay. Then enlists.
-    Task<Found> give_way(Wait& wait, const HeadStarts& given) {
+    Task<Found> yield_to_rivals(Wait& wait, const HeadStarts& given) {
         const TimeBudget& budget = wait.waiter.budget();
-        hold_back(wait);
-        queues_.rest(wait.waiter);
+        mark_as_waiting(wait);
+        queues_.set_idle(wait.waiter);
         const TimePoint end =
             given.empty() ? engine_.now() : first_of(first_end_of(given), budget.last_start());
         Enlisted step{Found::no_queue, end};
         if (all_of(given, [](const HeadStart& each) { return each.rivals.has_value(); })) {
-            const auto delay = budget.attempt_takes + std::min(budget.attempt_takes, tuning::timer_lateness);
+            const auto delay =
+                budget.attempt_estimate + std::min(budget.attempt_estimate, tuning::timer_lateness);
             if (!given.empty()) step.check_at = given.front().began + delay;
             if (has_passed(step.check_at, engine_.now()) || has_passed(end, step.check_at))
-                step = co_await node_queue_.enlist(wait.enlistment, end);
+                step = co_await node_queue_.enlist(wait.entry, end);
         }
         if (step.found == Found::no_queue) co_await queues_.pause(wait.waiter, step.check_at);
         if (step.found == Found::holder || step.found == Found::head_start)
@@ -169,10 +170,10 @@ class Waiting {
 
     /// Leaves the resources free for a while, because clients that poll are in no queue.
     Task<> leave_gap(Wait& wait, std::chrono::nanoseconds gap) {
-        hold_back(wait);
+        mark_as_waiting(wait);
         auto longest = time_until(wait.waiter.budget().last_start(), engine_.now()) / 2;
         queues_.read(wait.waiter, [&](const LocalQueue& queue) {
-            if (!queue.fairness.has_rivals()) node_queue_.on_gap(wait.enlistment);
+            if (!queue.fairness.has_rivals()) node_queue_.on_gap(wait.entry);
             if (queue.fairness.is_overloaded()) longest = std::max(longest, tuning::timer_lateness);
         });
         co_await engine_.sleep_until(engine_.now() + std::min(gap, longest), wait.waiter.call);
@@ -181,16 +182,16 @@ class Waiting {
     Task<Step> attempt(Wait& wait) {
         Waiter& waiter = wait.waiter;
         const TimeBudget& budget = waiter.budget();
-        const ClaimPtr& claim = waiter.claim;
+        const LockSpecPtr& spec = waiter.spec;
         Call* const call = waiter.call;
-        const std::optional<Failure>& known = wait.giving_up.failure();
-        const TimePoint admit_by = wait.was_held_back ? budget.last_start() : budget.attempts_end();
+        const std::optional<Failure>& known = wait.failures.failure();
+        const TimePoint admit_by = wait.has_waited ? budget.last_start() : budget.attempts_end();
         Slot slot = Slot::for_new_lock(engine_, call, admit_by);
         const Verdict verdict = co_await slot;
         if (verdict != Verdict::success && (!known || verdict == Verdict::cancelled))
-            co_return not_admitted(*claim, verdict, engine_.nodes().has_healthy_quorum());
+            co_return not_admitted(*spec, verdict, engine_.nodes().has_healthy_quorum());
         // Another reader may have been granted meanwhile.
-        if (LeasePtr lease = queues_.join_group(claim, waiter.how.ttl, &waiter)) co_return lease;
+        if (LeasePtr lease = queues_.join_group(spec, waiter.how.ttl, &waiter)) co_return lease;
         const TimePoint started = engine_.now();
         if (known && (verdict != Verdict::success || has_passed(budget.wait_ends(), started)))
             co_return *known;
@@ -200,15 +201,15 @@ class Waiting {
         AttemptTiming timing{latest_end(wait, started), connect_by};
         const Attempt terms = terms_of(wait);
         RoundPtr failed;
-        Task<Result<LeasePtr>> task = attempts_.make(claim, terms, timing, call, failed);
+        Task<Result<LeasePtr>> task = attempts_.make(spec, terms, timing, call, failed);
         queues_.begin_attempt(waiter);
         Result<LeasePtr> result = co_await task;
-        if (!result) co_await attempts_.make_again(result, claim, terms, timing, connect_by, call, failed);
+        if (!result) co_await attempts_.make_again(result, spec, terms, timing, connect_by, call, failed);
         slot.free();
         queues_.end_attempt(waiter, result ? nullptr : &result.error(), timing.took);
-        node_queue_.on_attempt_ended(wait.enlistment, result ? nullptr : failed.get());
+        node_queue_.on_attempt_ended(wait.entry, result ? nullptr : failed.get());
         if (result) co_return std::move(result);
-        wait.arbiter.on_failure(result.error().nodes(), claim->resources.front(), engine_.nodes());
+        wait.arbiter.on_failure(result.error().nodes(), spec->resources.front(), engine_.nodes());
         note_failure(wait, std::move(result).error(), started, failed && failed->arbiter);
         co_return std::nullopt;
     }
@@ -218,7 +219,7 @@ class Waiting {
         const TimeBudget& budget = wait.waiter.budget();
         const TimePoint full = started + budget.attempt_time;
         const TimePoint end =
-            !wait.was_held_back && has_passed(budget.attempts_end(), full) ? full : budget.attempts_end();
+            !wait.has_waited && has_passed(budget.attempts_end(), full) ? full : budget.attempts_end();
         const TimePoint silence_end = queues_.read(wait.waiter, [&](const LocalQueue& queue) {
             return *first_of(started + queue.outage.accepted(), queue.unreachable_at(wait.waiter));
         });
@@ -228,7 +229,7 @@ class Waiting {
     [[nodiscard]] Attempt terms_of(const Wait& wait) const {
         const Waiter& waiter = wait.waiter;
         const RetryPolicy& retry = engine_.options().retry;
-        const auto made = wait.giving_up.attempts();
+        const auto made = wait.failures.attempts();
         const bool is_last =
             made + 1 == retry.max_attempts || (made == 0 && (retry.decide || waiter.budget().is_short()));
         return queues_.read(waiter, [&](const LocalQueue& queue) {
@@ -236,9 +237,9 @@ class Waiting {
                            .arbiter = wait.arbiter.node(),
                            .tokens_to_reserve = queue.tokens_for(waiter),
                            .is_last = is_last,
-                           .since_us = queue.line.since_us_of(waiter),
-                           .permit = wait.enlistment.permit(),
-                           .waits_out_stalls = true};
+                           .since_us = queue.wait_list.since_us_of(waiter),
+                           .permit = wait.entry.permit(),
+                           .uses_long_timeout = true};
         });
     }
 
@@ -249,15 +250,15 @@ class Waiting {
             const Waiter& waiter = wait.waiter;
             const TimePoint end = waiter.budget().attempts_end();
             const auto full_time =
-                waiter.claim->rounds_per_attempt() * engine_.deadlines().round_time({waiter.how.ttl});
+                waiter.spec->rounds_per_attempt() * engine_.deadlines().round_time({waiter.how.ttl});
             const bool was_cut_short =
-                wait.was_held_back && has_passed(end, engine_.now()) && end - started < full_time;
-            const bool knows_better = wait.giving_up.failure() || engine_.nodes().has_healthy_quorum();
+                wait.has_waited && has_passed(end, engine_.now()) && end - started < full_time;
+            const bool knows_better = wait.failures.failure() || engine_.nodes().has_healthy_quorum();
             if (has_asked_only_arbiter || (was_cut_short && knows_better))
-                return wait.giving_up.note_failure(std::nullopt);
+                return wait.failures.note_failure(std::nullopt);
             queues_.note_silence(waiter, started);
         }
-        wait.giving_up.note_failure(std::move(failure));
+        wait.failures.note_failure(std::move(failure));
     }
 
     /// Takes a delay from the retry policy, and spends it in the queues if the resources are held.
@@ -265,9 +266,9 @@ class Waiting {
         Waiter& waiter = wait.waiter;
         const TimeBudget& budget = waiter.budget();
         const RetryPolicy& retry = engine_.options().retry;
-        const Failure& failure = *wait.giving_up.failure();
-        const auto made = wait.giving_up.attempts();
-        if (!may_retry(retry, failure, made) || wait.giving_up.is_over(budget.attempts_end()))
+        const Failure& failure = *wait.failures.failure();
+        const auto made = wait.failures.attempts();
+        if (!may_retry(retry, failure, made) || wait.failures.is_over(budget.attempts_end()))
             co_return failure;
         // [15] A random delay desynchronises clients that try at the same time.
         std::optional<std::chrono::nanoseconds> delay;
@@ -278,30 +279,30 @@ class Waiting {
             co_await decide;
             if (decided) delay = std::clamp(*decided, std::chrono::milliseconds{0}, max_duration);
         } else {
-            delay = delay_after(made, retry, budget.attempt_takes, engine_.context().random_fraction());
+            delay = delay_after(made, retry, budget.attempt_estimate, engine_.context().random_fraction());
         }
         if (!delay || has_passed(budget.last_start(), engine_.now())) co_return failure;
         const TimePoint planned = first_of(engine_.now() + *delay, budget.last_start());
-        hold_back(wait);
-        queues_.step_back(waiter);
+        mark_as_waiting(wait);
+        queues_.return_to_line(waiter);
         do {
             Step step = co_await wait_in_line(wait, /*has_queued=*/false);
             if (step || !waiter.is_at_front()) co_return step;
-            queues_.rest(waiter);
+            queues_.set_idle(waiter);
             Enlisted enlisted{Found::no_queue, planned};
-            if (failure == errc::contended) enlisted = co_await node_queue_.enlist(wait.enlistment, planned);
+            if (failure == errc::contended) enlisted = co_await node_queue_.enlist(wait.entry, planned);
             // In step with a busy holder, it would find it held at each attempt and free at each enlist.
             if (enlisted.found == Found::free && made > tuning::misses_max)
                 enlisted.check_at = first_of(planned, enlisted.check_at + node_queue_.random_rounds(waiter));
-            co_await pause(wait, *first_of(enlisted.check_at, wait.giving_up.unreachable_at()));
-        } while (queues_.step_back(waiter));
+            co_await pause(wait, *first_of(enlisted.check_at, wait.failures.unreachable_at()));
+        } while (queues_.return_to_line(waiter));
         co_return std::nullopt;
     }
 
     /// Notices, a local release or a stop request end the pause early.
     Task<> pause(Wait& wait, TimePoint until) {
-        const std::size_t notices = wait.enlistment.notices();
-        if (notices > 0) until = first_of(until, engine_.now() + wait.waiter.budget().attempt_takes);
+        const std::size_t notices = wait.entry.notices();
+        if (notices > 0) until = first_of(until, engine_.now() + wait.waiter.budget().attempt_estimate);
         if (notices < quorum_of(engine_.size())) co_await queues_.pause(wait.waiter, until);
     }
 

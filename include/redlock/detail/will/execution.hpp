@@ -21,8 +21,8 @@
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/backlog_shares.hpp"
-#include "redlock/detail/protocol/claim.hpp"
 #include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/will/reading.hpp"
 #include "redlock/result.hpp"
@@ -95,13 +95,13 @@ class Execution {
     };
 
     [[nodiscard]] RoundPtr round_for(const Request& request) const {
-        constexpr Patience patience{endless, /*waits_out_stalls=*/true};
+        constexpr Patience patience{endless, /*uses_long_timeout=*/true};
         const TimePoint now = scheduler_.now();
         const ListedLock& lock = *request.lock;
         const WillHeader& header = wills_[request.will].contents.header;
-        Claim claim{{lock.resource}, text_in(header.fence_suffix), text_in(header.queue_suffix)};
-        claim.pool = make_ref<Claim>(std::vector{lock.awaited});
-        RoundPtr round = scheduler_.context().make_round(will_command(claim, lock.token, lock.ceiling), now,
+        LockSpec spec{{lock.resource}, text_in(header.fence_suffix), text_in(header.queue_suffix)};
+        spec.pool = make_ref<LockSpec>(std::vector{lock.awaited});
+        RoundPtr round = scheduler_.context().make_round(will_command(spec, lock.token, lock.ceiling), now,
                                                          now + scheduler_.deadlines().limit(patience));
         round->patience = patience;
         round->wait_for = WaitFor::all_but_hung;

@@ -21,100 +21,100 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// A place is the number of a lock's first slot. Only the constructor allocates.
 class SlotTable {
    public:
-    using Place = WillWriter::Place;
+    using SlotId = WillWriter::SlotId;
 
     explicit SlotTable(std::uint32_t capacity) : free_count_{capacity} {
         rows_.reserve(capacity);
         changed_.reserve(capacity);
     }
 
-    [[nodiscard]] WillWriter::Refusal add(Place& place, const Claim& claim, const Token& token,
+    [[nodiscard]] WillWriter::Refusal add(SlotId& id, const LockSpec& spec, const Token& token,
                                           std::span<const std::int64_t> fences) noexcept {
         const auto is_too_long = [](const std::string& name) { return name.size() > will_name_max; };
-        if (std::any_of(claim.resources.begin(), claim.resources.end(), is_too_long) ||
+        if (std::any_of(spec.resources.begin(), spec.resources.end(), is_too_long) ||
             token.str().size() > sizeof(WillSlot::token))
             return NotCoveredEvent::Reason::name_too_long;
-        if (place != 0) return std::nullopt;
-        if (claim.resources.size() > free_count_) return NotCoveredEvent::Reason::will_is_full;
-        for (std::size_t i = 0; i < claim.resources.size(); ++i, --free_count_) {
+        if (id != 0) return std::nullopt;
+        if (spec.resources.size() > free_count_) return NotCoveredEvent::Reason::will_is_full;
+        for (std::size_t i = 0; i < spec.resources.size(); ++i, --free_count_) {
             if (first_free_ == 0) add_row();
-            move_first(first_free_, place);
-            WillSlot& slot = change(place);
+            move_first(first_free_, id);
+            WillSlot& slot = change(id);
             slot.token_size = as_size<std::uint32_t>(token.str().copy(slot.token.data(), slot.token.size()));
             slot.name_size =
-                as_size<std::uint32_t>(claim.resources[i].copy(slot.name.data(), slot.name.size()));
-            slot.awaited_size = as_size<std::uint32_t>(claim.awaited().resources[i].size());
+                as_size<std::uint32_t>(spec.resources[i].copy(slot.name.data(), slot.name.size()));
+            slot.awaited_size = as_size<std::uint32_t>(spec.awaited().resources[i].size());
             slot.ceiling = fences[i];
             slot.seal = slot.due_seal();
         }
         return std::nullopt;
     }
 
-    void raise(Place place, std::int64_t ceiling) noexcept {
-        for (; place != 0; place = row(place).next) {
-            if (row(place).slot.ceiling >= ceiling) continue;
-            WillSlot& slot = change(place);
+    void raise(SlotId id, std::int64_t ceiling) noexcept {
+        for (; id != 0; id = row(id).next) {
+            if (row(id).slot.ceiling >= ceiling) continue;
+            WillSlot& slot = change(id);
             slot.ceiling = ceiling;
             slot.seal = slot.due_seal();
         }
     }
 
-    void erase(Place& place) noexcept {
-        for (; place != 0; ++free_count_) {
-            change(place) = {};
-            move_first(place, first_free_);
+    void erase(SlotId& id) noexcept {
+        for (; id != 0; ++free_count_) {
+            change(id) = {};
+            move_first(id, first_free_);
         }
     }
 
     /// Call it for a new file.
     void mark_all_changed() noexcept {
-        for (Place number = 1; number <= rows_.size(); ++number) {
+        for (SlotId number = 1; number <= rows_.size(); ++number) {
             if (slot(number).seal != WillSlot::is_free) change(number);
         }
     }
 
     /// Returns the number of a slot that the caller must copy to the file, or 0.
-    [[nodiscard]] Place take_changed() noexcept {
+    [[nodiscard]] SlotId take_changed() noexcept {
         if (changed_.empty()) return 0;
-        const Place number = changed_.back();
+        const SlotId number = changed_.back();
         changed_.pop_back();
         row(number).is_changed = false;
         return number;
     }
 
-    [[nodiscard]] const WillSlot& slot(Place number) const noexcept { return rows_[number - 1].slot; }
+    [[nodiscard]] const WillSlot& slot(SlotId number) const noexcept { return rows_[number - 1].slot; }
 
    private:
     struct Row {
         WillSlot slot{};
-        Place next = 0;  ///< chains the slots of each lock, and the free ones; 0 ends a chain
+        SlotId next = 0;  ///< chains the slots of each lock, and the free ones; 0 ends a chain
         bool is_changed = false;
     };
 
-    [[nodiscard]] Row& row(Place number) noexcept { return rows_[number - 1]; }
+    [[nodiscard]] Row& row(SlotId number) noexcept { return rows_[number - 1]; }
 
     /// Rows appear as they are needed, so the unused capacity takes no pages.
     void add_row() noexcept {
         REDLOCK_ASSERT(rows_.size() < rows_.capacity());
         rows_.emplace_back();
-        first_free_ = as_size<Place>(rows_.size());
+        first_free_ = as_size<SlotId>(rows_.size());
     }
 
-    WillSlot& change(Place number) noexcept {
+    WillSlot& change(SlotId number) noexcept {
         if (!std::exchange(row(number).is_changed, true)) changed_.push_back(number);
         return row(number).slot;
     }
 
     /// Moves the first slot of one chain to the front of another.
-    void move_first(Place& from, Place& to) noexcept {
+    void move_first(SlotId& from, SlotId& to) noexcept {
         REDLOCK_ASSERT(from != 0);
-        const Place number = std::exchange(from, row(from).next);
+        const SlotId number = std::exchange(from, row(from).next);
         row(number).next = std::exchange(to, number);
     }
 
     std::vector<Row> rows_;
-    std::vector<Place> changed_;
-    Place first_free_ = 0;
+    std::vector<SlotId> changed_;
+    SlotId first_free_ = 0;
     std::size_t free_count_;
 };
 

@@ -48,25 +48,25 @@ class WillFile final : public WillWriter {
         if (keeper_.joinable()) keeper_.join();
     }
 
-    [[nodiscard]] Refusal add(Place& place, const Claim& claim, const Token& token,
+    [[nodiscard]] Refusal add(SlotId& id, const LockSpec& spec, const Token& token,
                               std::span<const std::int64_t> fences) noexcept override {
         const std::lock_guard lock{mutex_};
-        const Refusal refusal = table_.add(place, claim, token, fences);
+        const Refusal refusal = table_.add(id, spec, token, fences);
         store_in_memory();
         return refusal;
     }
 
-    void raise(const Place& place, std::int64_t ceiling) noexcept override {
+    void raise(const SlotId& id, std::int64_t ceiling) noexcept override {
         const std::lock_guard lock{mutex_};
-        table_.raise(place, ceiling);
+        table_.raise(id, ceiling);
         save_soon();
     }
 
-    void erase(Place& place) noexcept override {
+    void erase(SlotId& id) noexcept override {
         if (fork_mark_.is_forked()) return;
         const std::lock_guard lock{mutex_};
-        if (place == 0) return;
-        table_.erase(place);
+        if (id == 0) return;
+        table_.erase(id);
         save_soon();
     }
 
@@ -96,7 +96,7 @@ class WillFile final : public WillWriter {
     void store_in_memory() noexcept {
         REDLOCK_ASSERT(is_locked(mutex_));
         if (!file_ || is_on_disk()) return;
-        while (const Place number = table_.take_changed()) file_->store(number, table_.slot(number));
+        while (const SlotId number = table_.take_changed()) file_->store(number, table_.slot(number));
     }
 
     void save_soon() noexcept {
@@ -119,7 +119,7 @@ class WillFile final : public WillWriter {
     void write_to_disk() {
         while (is_on_disk()) {
             std::unique_lock lock{mutex_};
-            const Place number = table_.take_changed();
+            const SlotId number = table_.take_changed();
             if (number == 0) return;
             alignas(will_block) const WillSlot content = table_.slot(number);
             lock.unlock();

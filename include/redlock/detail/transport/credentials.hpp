@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+// The user and password for a node: from its URI, or from Options::credentials.
+#pragma once
+
+#include <array>
+#include <chrono>
+#include <cstddef>
+#include <exception>
+#include <memory>
+#include <new>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "redlock/detail/base/detached.hpp"
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/scrub.hpp"
+#include "redlock/detail/base/threads.hpp"
+#include "redlock/detail/transport/awaited.hpp"
+#include "redlock/detail/transport/system.hpp"
+#include "redlock/endpoint.hpp"
+#include "redlock/options.hpp"
+
+namespace redlock { inline namespace v0_6 { namespace detail {
+
+/// The result of one call of Options::credentials.
+struct CredentialsAnswer {
+    Credentials credentials{};
+    std::string error{};  ///< empty on success
+    SteadyTime at{};      ///< when the call ended
+};
+
+/// Returns why the credentials are invalid, or an empty string.
+[[nodiscard]] inline std::string_view problem_with(const Credentials& credentials) noexcept {
+    constexpr std::size_t longest = credential_max;
+    if (credentials.user.size() > longest) return "the user has more than 16384 bytes";
+    if (credentials.password.size() > longest) return "the password has more than 16384 bytes";
+    if (credentials.user.find('\0') != std::string::npos) return "the user contains a NUL byte";
+    if (credentials.password.find('\0') != std::string::npos) return "the password contains a NUL byte";
+    if (!credentials.user.empty() && credentials.password.empty())
+        return "there is a user without a password";
+    return {};
+}
+
+/// Calls `credentials` on this thread. The caller sets `at`.
+[[nodiscard]] inline CredentialsAnswer call_credentials(const CredentialsFunction& credentials,
+                                                        const Endpoint& endpoint) try {
+    CredentialsAnswer answer;
+    try {
+        answer.credentials = credentials(endpoint);
+        answer.error = problem_with(answer.credentials);
+    } catch (const std::exception& error) {
+        answer.error = error.what();
+        if (answer.error.empty()) answer.error = "an exception without a message";
+    } catch (...) {
+        answer.error = "an exception that is not a std::exception";
+    }
+    return answer;
+} catch (const std::bad_alloc&) {
+    return {{}, "out of memory", {}};
+}
+
+using CredentialsCall = Awaited<CredentialsAnswer>;
+
+/// Calls `credentials` on a detached thread that owns everything it touches, because the call may be slow or
+/// hang. If no thread can be started, the returned call has already failed.
+[[nodiscard]] inline std::shared_ptr<CredentialsCall> start_credentials_call(
+    const CredentialsFunction& credentials, const Endpoint& endpoint) {
+    auto call = std::make_shared<CredentialsCall>();
+    const auto end = [](CredentialsCall& ended, CredentialsAnswer answer) {
+        answer.at = std::chrono::steady_clock::now();
+        ended.end(std::move(answer));
+    };
+    try {
+        detach_thread(start_thread(
+            [call, credentials, endpoint, end] { end(*call, call_credentials(credentials, endpoint)); }));
+    } catch (const std::exception& error) {
+        end(*call, {{}, joined({"could not start a thread for the call: ", error.what()}), {}});
+    }
+    return call;
+}
+
+/// A node's current credentials, and the previous ones, which a server may still echo in its errors.
+class KnownCredentials {
+   public:
+    explicit KnownCredentials(Credentials first) : current_{std::move(first)} {}
+
+    [[nodiscard]] const Credentials& current() const noexcept { return current_; }
+    void replace(Credentials next) { before_ = std::exchange(current_, std::move(next)); }
+
+    [[nodiscard]] std::array<std::string_view, 4> secrets() const noexcept {
+        return {current_.password, current_.user, before_.password, before_.user};
+    }
+    /// Removes the credentials from a server's error text, which may echo our arguments (R31).
+    [[nodiscard, gnu::noinline]] std::string scrubbed(std::string_view text) const {
+        return detail::scrubbed(text, secrets());
+    }
+
+   private:
+    Credentials current_;
+    Credentials before_;
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,449 @@
+// SPDX-License-Identifier: Apache-2.0
+// The handshake on a new connection: AUTH, INFO, SELECT, the mark, and probes for scripts.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <initializer_list>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/base/fields.hpp"
+#include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/nodes/eligibility.hpp"
+#include "redlock/detail/nodes/transport.hpp"
+#include "redlock/detail/protocol/cluster_nodes.hpp"
+#include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/protocol/errors.hpp"
+#include "redlock/detail/protocol/info.hpp"
+#include "redlock/detail/protocol/meta_scripts.hpp"
+#include "redlock/detail/protocol/products.hpp"
+#include "redlock/detail/transport/credentials.hpp"
+#include "redlock/detail/transport/refusals.hpp"
+#include "redlock/detail/transport/wire.hpp"
+#include "redlock/endpoint.hpp"
+#include "redlock/options.hpp"
+
+namespace redlock { inline namespace v0_6 { namespace detail {
+
+/// Remembers the node's last established connection to each server process. The node's name may resolve to
+/// one server, then to another, and then to the first again.
+class FormerConnections {
+   public:
+    /// A client ID identifies a connection only within one server process.
+    struct Identity {
+        std::int64_t id = 0;
+        std::string run_id;
+    };
+
+    void add(Identity identity) {
+        constexpr std::size_t most = 4;
+        if (identity.id == 0) return;  // CLIENT ID was skipped or refused
+        drop_if(list_, [&](const Identity& other) { return other.run_id == identity.run_id; });
+        if (list_.size() == most) list_.erase(list_.begin());
+        list_.push_back(std::move(identity));
+    }
+
+    [[nodiscard]] bool empty() const noexcept { return list_.empty(); }
+    /// Returns nothing if there was no connection to that process, or if `run_id` is empty.
+    [[nodiscard]] std::optional<std::int64_t> id_at(std::string_view run_id) const {
+        for (const Identity& identity : list_) {
+            if (!run_id.empty() && identity.run_id == run_id) return identity.id;
+        }
+        return std::nullopt;
+    }
+
+    [[nodiscard]] bool was_last_at(std::string_view run_id) const {
+        return !list_.empty() && list_.back().run_id == run_id;
+    }
+
+   private:
+    std::vector<Identity> list_;
+};
+
+/// Sends all commands in one write. Before the mark of a cluster, or after an earlier connection, it takes
+/// two: the first replies identify the server, and the old connection to that process is killed before the
+/// rest is sent. Skips commands that the node refused recently (R29).
+///
+/// A server runs the commands behind a refused AUTH or SELECT as its default user, or in database 0. So
+/// nothing that writes a key or kills a connection goes out before their replies.
+class Login {
+   public:
+    enum class Outcome : std::uint8_t { in_progress, done, failed };
+
+    /// If `channel` is set, the login also subscribes. It kills one of the `former` connections first (R20).
+    Login(const Endpoint& endpoint, const KnownCredentials& credentials, const Options& options,
+          std::string_view channel, const FormerConnections& former, Refusals& refusals, SteadyTime now)
+        : endpoint_{endpoint},
+          credentials_{credentials},
+          options_{options},
+          channel_{channel},
+          former_{former},
+          refusals_{refusals},
+          now_{now} {}
+
+    /// Call before begin().
+    void leave_out_scripts() noexcept { leaves_out_scripts_ = true; }
+
+    /// Call before begin(), in a cluster. The login fails, before it writes any key, unless the server is the
+    /// member with this ID (R58).
+    void expect_member(std::string id) { member_ = std::move(id); }
+
+    /// Writes the first commands. If none are needed, the login is over at once.
+    void begin(OutBuffer& out) {
+        const auto& [user, password] = credentials_.current();
+        if (!user.empty()) {
+            send(out, Step::auth, {"AUTH", user, password});
+        } else if (!password.empty()) {
+            send(out, Step::auth, {"AUTH", password});
+        }
+        if (may_ask(Question::info)) {
+            send(out, Step::info_server, {"INFO", "server"});
+            send(out, Step::info_replication, {"INFO", "replication"});
+            if (options_.observer && channel_.empty()) ask_about_risks(out);
+        }
+        if (may_ask(Question::id)) send(out, Step::id, {"CLIENT", "ID"});
+        if (!member_.empty()) send(out, Step::member, {"CLUSTER", "NODES"});
+        if (channel_.empty()) prepare_for_requests(out);
+        const bool marks_member = !member_.empty() && channel_.empty() && needs_run_id(options_);
+        if ((former_.empty() && !marks_member) || is_over()) send_rest(out);
+    }
+
+    /// Takes the reply to the oldest unanswered command. If the login fails, text() says why.
+    [[nodiscard]] Outcome take(const redisReply& reply, OutBuffer& out) {
+        const Step step = steps_[answered_++];
+        text_.clear();
+        if (step == Step::member && is_stranger(reply)) return fail(a_stranger);
+        if (reply.type == REDIS_REPLY_ERROR) {
+            text_ = credentials_.scrubbed(hiredis::text_of(reply));
+            if (step == Step::slot_mark && is_forbidden_in_scripts(text_)) text_ += no_time_in_scripts;
+            if (!may_be_refused(step, hiredis::text_of(reply))) return fail(step, hiredis::text_of(reply));
+        }
+        note(step, reply);
+        if (step == Step::info_replication && info_.is_promotion_recent)
+            send(out, Step::info_stats, {"INFO", "stats"});
+        if (is_sentinel_) return fail(a_sentinel);
+        if (is_over() && !has_sent_rest_) {
+            end_previous(out);
+            send_rest(out);
+        }
+        if (!is_over()) return Outcome::in_progress;
+        keep_refusals();
+        write_mark(out);
+        load_rest(out);
+        return Outcome::done;
+    }
+
+    /// Returns how many replies to the login are still to come after it is done. They can be ignored.
+    [[nodiscard]] std::size_t trailing_replies() const noexcept { return trailing_replies_; }
+
+    /// Returns the last reply if it was an error. If the server hangs up next, that is the reason (R29).
+    [[nodiscard]] const std::string& text() const noexcept { return text_; }
+    [[nodiscard]] Cause cause() const noexcept { return cause_; }
+    [[nodiscard]] bool is_over() const noexcept { return answered_ == sent_; }
+    [[nodiscard]] bool was_answered() const noexcept { return answered_ > 0; }
+    /// Returns true if only script probes are unanswered. Some servers treat those as an attack.
+    [[nodiscard]] bool is_at_scripts() const noexcept {
+        return !is_over() && is_about_scripts(steps_[answered_]);
+    }
+    /// Returns true if CLIENT KILL was sent for the most recent connection.
+    [[nodiscard]] bool has_ended_previous() const noexcept { return has_ended_previous_; }
+    [[nodiscard]] const NodeInfo& info() const noexcept { return info_; }
+    [[nodiscard]] FormerConnections::Identity identity() const { return {id_, info_.run_id}; }
+
+   private:
+    using Question = Refusals::Question;
+    enum class Step : std::uint8_t {
+        auth,
+        info_server,
+        info_replication,
+        info_stats,
+        info_memory,
+        info_persistence,
+        id,
+        member,
+        set_name,
+        select,
+        load,
+        by_name,
+        by_text,
+        kill,
+        subscribe,
+        mark,
+        slot_mark
+    };
+
+    [[nodiscard]] static bool is_about_scripts(Step step) noexcept {
+        return step == Step::load || step == Step::by_name || step == Step::by_text;
+    }
+
+    /// Returns the key under which a refusal of `step` is remembered, if it is.
+    [[nodiscard]] static std::optional<Question> question_of(Step step) noexcept {
+        switch (step) {
+            case Step::info_server:
+            case Step::info_stats:
+            case Step::info_replication: return Question::info;
+            case Step::id: return Question::id;
+            case Step::set_name: return Question::set_name;
+            case Step::kill: return Question::kill;
+            case Step::load: return Question::load;
+            case Step::by_name: return Question::by_name;
+            case Step::subscribe: return Question::subscribe;
+            case Step::mark: return Question::mark;
+            default: return std::nullopt;
+        }
+    }
+    [[nodiscard]] bool may_ask(Question question) const noexcept {
+        if (leaves_out_scripts_ && question == Question::scripts) return false;
+        const bool is_needed = question == Question::info && needs_run_id(options_);
+        return options_.ask_nodes && (is_needed || !refusals_.forbid(question, now_));
+    }
+
+    void send(OutBuffer& out, Step step, std::initializer_list<std::string_view> command) {
+        out.append_command(command);
+        steps_[sent_++] = step;
+    }
+
+    /// A passing error, or one about our rights, says nothing about who the server is.
+    [[nodiscard]] bool is_stranger(const redisReply& reply) const {
+        const std::string_view text = hiredis::text_of(reply);
+        if (reply.type == REDIS_REPLY_ERROR) return is_about_rights(text) && !text.starts_with("NOPERM");
+        return !is_view_of_master(text, member_, slot_of(endpoint_.tag()));
+    }
+
+    /// Only the observer needs these. Before Redis 7, INFO takes one section at a time.
+    void ask_about_risks(OutBuffer& out) {
+        send(out, Step::info_memory, {"INFO", "memory"});
+        if (!needs_run_id(options_)) send(out, Step::info_persistence, {"INFO", "persistence"});
+    }
+
+    /// Returns true if AUTH or SELECT may still be refused.
+    [[nodiscard]] bool is_unconfirmed() const noexcept {
+        for (std::size_t i = answered_; i < sent_; ++i) {
+            if (steps_[i] == Step::auth || steps_[i] == Step::select) return true;
+        }
+        return false;
+    }
+
+    /// SELECT is confirmed before the first request goes out.
+    void prepare_for_requests(OutBuffer& out) {
+        if (!options_.client_name.empty() && may_ask(Question::set_name))
+            send(out, Step::set_name, {"CLIENT", "SETNAME", options_.client_name});
+        if (endpoint_.db() != 0) send(out, Step::select, {"SELECT", joined({endpoint_.db()})});
+    }
+
+    /// Sends the commands that must come after CLIENT KILL.
+    void send_rest(OutBuffer& out) {
+        has_sent_rest_ = true;
+        if (!channel_.empty()) return send(out, Step::subscribe, {"SUBSCRIBE", channel_});
+        if (needs_run_id(options_)) keep_mark(out);
+        if (refusals_.forbid(Question::by_name, now_)) info_.scripts = Scripts::by_text;
+        info_.loads_scripts = may_ask(Question::scripts) && may_ask(Question::load);
+        if (!may_ask(Question::scripts)) return;
+        if (info_.loads_scripts) send(out, Step::load, {"SCRIPT", "LOAD", text_of(release_script)});
+        // Without keys, both probes do nothing and need no key permissions. Some proxies need an argument.
+        if (info_.scripts == Scripts::by_name)
+            send(out, Step::by_name, {"EVALSHA", sha1_of(release_script), "0", "-"});
+        send(out, Step::by_text, {"EVAL", "return 1", "0", "-"});
+    }
+
+    /// A cluster needs its mark, which names the replication ID; a plain node can do without (R43). Sentinels
+    /// know their master's age.
+    void keep_mark(OutBuffer& out) {
+        const std::string key = mark_key();
+        if (!endpoint_.tag().empty()) {
+            const std::string id = std::exchange(info_.history, "").value_or("");
+            if (fits_mark(id)) send(out, Step::slot_mark, {"EVAL", mark_text, "1", key, id});
+            return;
+        }
+        const bool is_wanted = endpoint_.seeds().empty() && !options_.meta_prefix.empty();
+        if (!is_wanted || !may_ask(Question::mark)) return;
+        only_reads_mark_ = is_unconfirmed();
+        if (only_reads_mark_) return send(out, Step::mark, {"EVAL", mark_text, "1", key, "any", "read"});
+        send(out, Step::mark, {"EVAL", mark_text, "1", key, "any"});
+    }
+
+    /// A mark that is missing reads as new. This writes it ahead of the first request, without waiting.
+    void write_mark(OutBuffer& out) {
+        if (!only_reads_mark_ || info_.marked_for != std::chrono::seconds{0}) return;
+        out.append_command({"EVAL", mark_text, "1", mark_key(), "any"});
+        ++trailing_replies_;
+    }
+
+    [[nodiscard]] std::string mark_key() const {
+        return meta_key(endpoint_.tag(), options_.meta_prefix, "since");
+    }
+
+    /// Reads "now since history". A cluster whose reply is unreadable has no known history, and so no vote.
+    void note_mark(Step step, std::string_view text) {
+        std::uint64_t now = 0;
+        std::uint64_t since = 0;
+        const bool is_read = read_number(take_field(text, ' '), now) &&
+                             read_number(text.substr(0, text.find(' ')), since) && since <= now &&
+                             now <= INT64_MAX;
+        if (is_read) info_.marked_for = std::chrono::seconds{static_cast<std::int64_t>(now - since)};
+        if (step != Step::slot_mark) return;
+        info_.history = is_read ? text : "";
+        info_.uptime = std::min(info_.uptime, info_.marked_for.value_or(std::chrono::seconds{0}));
+    }
+
+    /// The login has loaded one script. This queues the others ahead of the first request, without waiting.
+    void load_rest(OutBuffer& out) {
+        if (!has_loaded_ || info_.scripts != Scripts::by_name) return;
+        for (const Script* script : loaded_scripts) {
+            if (script == &release_script) continue;
+            out.append(load_command(*script).bytes());
+            ++trailing_replies_;
+        }
+    }
+
+    /// Not called if the login fails: a full server refuses every command, whatever the permissions.
+    void keep_refusals() {
+        for (std::size_t i = 0; i < refused_.size(); ++i) {
+            if (refused_[i]) refusals_.note(static_cast<Question>(i), now_);
+        }
+    }
+
+    /// Kills the previous connection, so that requests still queued on it cannot run later.
+    void end_previous(OutBuffer& out) {
+        const std::optional<std::int64_t> id = former_.id_at(info_.run_id);
+        if (!id || !may_ask(Question::kill)) return;
+        send(out, Step::kill, {"CLIENT", "KILL", "ID", joined({*id})});
+        has_ended_previous_ = former_.was_last_at(info_.run_id);
+    }
+
+    /// Returns true if the connection is usable even though the node answered `step` with this error.
+    [[nodiscard]] static bool may_be_refused(Step step, std::string_view text) noexcept {
+        if (step == Step::auth || step == Step::select || step == Step::subscribe || step == Step::member ||
+            step == Step::slot_mark)
+            return false;
+        if (step == Step::info_memory || step == Step::info_persistence) return true;
+        if (step == Step::mark) return !begins_with_any(text, {"BUSY", "LOADING"});
+        if (is_lasting_refusal(text)) return true;
+        // These errors mean that scripts are allowed, but this one is unknown or cannot run right now.
+        return is_about_scripts(step) &&
+               begins_with_any(text, {"NOSCRIPT", "OOM", "MISCONF", "READONLY", "NOREPLICAS"});
+    }
+
+    void note(Step step, const redisReply& reply) {
+        const std::string_view text = hiredis::text_of(reply);
+        if (reply.type == REDIS_REPLY_ERROR) {
+            note_refusal(step, text);
+        } else if (step == Step::load) {
+            has_loaded_ = true;
+        } else if (step == Step::mark || step == Step::slot_mark) {
+            note_mark(step, text);
+        } else if (step == Step::info_server) {
+            is_sentinel_ = mode_of(text) == "sentinel";
+            info_.product = product_of(text);
+            info_.run_id = info_field(text, "run_id");
+            refusals_.on_server(info_.run_id);
+            if (!info_.run_id.empty() && !options_.meta_prefix.empty())
+                info_.lists_key = meta_key(endpoint_.tag(), options_.meta_prefix, "lists");
+            info_.conditional_delete = conditional_delete_of(text);
+            const std::string_view uptime = info_field(text, "uptime_in_seconds");
+            std::uint64_t seconds = 0;  // also for a negative uptime: the clock was set back
+            if (!read_number(uptime, seconds)) seconds = 0;
+            info_.uptime = std::chrono::seconds{static_cast<std::int64_t>(seconds)};
+        } else if (step == Step::info_replication) {
+            info_.is_master = is_master(text);
+            info_.history = info_field(text, "master_replid");
+            info_.was_promoted = !promotion_of(text).empty();
+            note_promotion(text);
+        } else if (step == Step::info_stats) {
+            // A restart from a snapshot looks like a promotion, but such a process never read from a master.
+            if (info_field(text, "total_net_repl_input_bytes") == "0") info_.is_promotion_recent = false;
+        } else if (step == Step::info_memory) {
+            info_.may_evict = may_evict(text);
+        } else if (step == Step::info_persistence) {
+            info_.may_forget = lacks_append_only_file(info_.product, text);
+        } else if (step == Step::id) {
+            id_ = reply.integer;
+        }
+    }
+
+    /// Valkey also reports a redis_version, which stays at 7.2.
+    [[nodiscard]] static ConditionalDelete conditional_delete_of(std::string_view info) noexcept {
+        if (is_at_least(info_field(info, "valkey_version"), 9, 0)) return ConditionalDelete::delifeq;
+        return is_at_least(info_field(info, "redis_version"), 8, 4) ? ConditionalDelete::delex
+                                                                    : ConditionalDelete::none;
+    }
+
+    /// A server does not report when it was promoted. With a backlog and no replicas, it drops the evidence
+    /// after repl-backlog-ttl. Otherwise the evidence stays forever, and must not delay every new client.
+    void note_promotion(std::string_view text) {
+        if (!needs_run_id(options_) || info_field(text, "second_repl_offset").empty()) return;
+        const std::string_view promotion = promotion_of(text);
+        info_.promotion = promotion;
+        info_.is_promotion_recent = !promotion.empty() && info_field(text, "repl_backlog_active") == "1" &&
+                                    info_field(text, "connected_slaves") == "0";
+    }
+
+    void note_refusal(Step step, std::string_view text) {
+        if (step == Step::load) info_.loads_scripts = false;  // for whatever reason
+        if (step == Step::by_name || step == Step::by_text) note_script_refusal(step, text);
+        const bool can_use_evalsha = step == Step::by_name && info_.scripts == Scripts::by_name;
+        const auto question = question_of(step);
+        if (question && is_about_rights(text) && !can_use_evalsha)
+            refused_[static_cast<std::size_t>(*question)] = true;
+    }
+
+    [[nodiscard]] Outcome fail(const Fault& fault) {
+        text_ = fault.text;
+        cause_ = fault.cause;
+        return Outcome::failed;
+    }
+
+    [[nodiscard]] Outcome fail(Step step, std::string_view text) {
+        if (step != Step::subscribe) return Outcome::failed;
+        note_refusal(step, text);  // SUBSCRIBE is the last command
+        keep_refusals();
+        return Outcome::failed;
+    }
+
+    /// An error about the number of keys or arguments does not mean that scripts with keys will fail.
+    void note_script_refusal(Step step, std::string_view text) {
+        const bool is_about_form =
+            text.find("key") != std::string_view::npos || text.find("argument") != std::string_view::npos;
+        const bool is_refused = is_lasting_refusal(text) && (text.starts_with("NOPERM") || !is_about_form);
+        if (!is_refused) return;
+        if (step == Step::by_name) {
+            info_.scripts = Scripts::by_text;
+        } else if (info_.scripts == Scripts::by_text) {
+            info_.scripts = Scripts::never;
+            info_.scripts_refusal = text_;
+        }
+    }
+
+    const Endpoint& endpoint_;
+    const KnownCredentials& credentials_;
+    const Options& options_;
+    std::string_view channel_;
+    const FormerConnections& former_;
+    Refusals& refusals_;
+    SteadyTime now_;
+    std::array<Step, 16> steps_{};  ///< in the order sent; each step occurs at most once
+    std::size_t sent_ = 0;
+    std::size_t answered_ = 0;
+    NodeInfo info_;
+    std::int64_t id_ = 0;
+    std::string member_;  ///< see expect_member()
+    std::string text_;
+    Cause cause_ = Cause::other;
+    bool is_sentinel_ = false;
+    bool has_ended_previous_ = false;
+    bool has_sent_rest_ = false;
+    bool leaves_out_scripts_ = false;
+    bool has_loaded_ = false;
+    bool only_reads_mark_ = false;
+    std::size_t trailing_replies_ = 0;
+    std::array<bool, Refusals::question_count> refused_{};
+};
+
+}}}  // namespace redlock::detail

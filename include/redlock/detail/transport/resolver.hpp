@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: Apache-2.0
+// Resolves host names without blocking, and chooses the order in which to try their addresses.
+#pragma once
+
+#include <netdb.h>
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <array>
+#include <atomic>
+#include <cstddef>
+#include <exception>
+#include <memory>
+#include <mutex>
+#include <new>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/base/detached.hpp"
+#include "redlock/detail/base/fork.hpp"
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/base/threads.hpp"
+#include "redlock/detail/platform/ip_address.hpp"
+#include "redlock/detail/transport/awaited.hpp"
+#include "redlock/detail/transport/system.hpp"
+
+namespace redlock { inline namespace v0_6 { namespace detail {
+
+struct LookupOutcome {
+    std::vector<std::string> addresses{};  ///< numeric, in the system's order of preference
+    std::string error{};                   ///< why there are no addresses
+    bool is_transient = false;             ///< a later lookup may succeed
+};
+
+/// One lookup, in progress or finished.
+class LookupState : public Awaited<LookupOutcome> {
+   public:
+    explicit LookupState(std::string host) : host_{std::move(host)} {}
+
+    [[nodiscard]] const std::string& host() const noexcept { return host_; }
+
+   private:
+    const std::string host_;
+};
+
+/// The lookups in progress in this process. getaddrinfo() can block for many seconds and cannot be cancelled,
+/// so each lookup runs on a detached thread that owns everything it touches. Nothing waits for that thread:
+/// not other lookups, not ~Redlock, and not the exit of the program. Lookups of the same name are shared, so
+/// there is at most one thread per host name, and none unless a node is connecting.
+class Lookups {
+   public:
+    using StatePtr = std::shared_ptr<LookupState>;
+
+    [[nodiscard]] static Lookups& of_process() {
+        static std::atomic<Lookups*> current{nullptr};
+        return of_this_process(current);
+    }
+
+    /// If no thread can be started, the returned lookup has already failed.
+    [[nodiscard]] StatePtr begin(const std::string& host) {
+        const std::lock_guard lock{mutex_};
+        for (const StatePtr& known : in_progress_) {
+            if (known->host() == host) return known;
+        }
+        auto state = std::make_shared<LookupState>(host);
+        in_progress_.push_back(state);
+        try {
+            detach_thread(start_thread([this, state] {
+                LookupOutcome outcome = ask(state->host());
+                forget(state);
+                state->end(std::move(outcome));
+            }));
+        } catch (const std::exception& error) {
+            erase(state);
+            state->end({{}, joined({"could not start a thread for the lookup: ", error.what()}), true});
+        }
+        return state;
+    }
+
+    const ForkMark fork_mark{};
+
+   private:
+    void forget(const StatePtr& state) {
+        const std::lock_guard lock{mutex_};
+        erase(state);
+    }
+
+    void erase(const StatePtr& state) {
+        for (StatePtr& known : in_progress_) {
+            if (known != state) continue;
+            known.swap(in_progress_.back());
+            return in_progress_.pop_back();
+        }
+    }
+
+    static LookupOutcome ask(const std::string& host) try {
+        addrinfo hints{};
+        hints.ai_socktype = SOCK_STREAM;
+        addrinfo* list = nullptr;
+        const int error = ::getaddrinfo(host.c_str(), nullptr, &hints, &list);
+        LookupOutcome outcome;
+        for (const addrinfo* entry = list; entry != nullptr; entry = entry->ai_next) {
+            std::array<char, NI_MAXHOST> text{};
+            if (::getnameinfo(entry->ai_addr, entry->ai_addrlen, text.data(), text.size(), nullptr, 0,
+                              NI_NUMERICHOST) == 0) {
+                outcome.addresses.emplace_back(text.data());
+            }
+        }
+        if (list != nullptr) ::freeaddrinfo(list);
+        if (!outcome.addresses.empty()) return outcome;
+        outcome.error = error != 0 ? ::gai_strerror(error) : "no address";
+        outcome.is_transient = error == EAI_AGAIN || error == EAI_SYSTEM || error == EAI_MEMORY;
+        return outcome;
+    } catch (const std::bad_alloc&) {
+        return {{}, "out of memory", true};
+    }
+
+    std::mutex mutex_;
+    std::vector<StatePtr> in_progress_;
+};
+
+/// The addresses of one server. Every connect resolves the name again and tries all addresses (R22). The one
+/// that last worked comes first; those that proved unusable come last, in rotation. If the lookup fails with
+/// a transient error, only the one that last worked is tried.
+template <class System>
+class Addresses {
+   public:
+    using WakeUp = typename System::WakeUp;
+
+    Addresses(System& system, HostPort server, std::shared_ptr<WakeUp> wake_up)
+        : system_{system}, server_{std::move(server)}, wake_up_{std::move(wake_up)} {}
+
+    /// Returns the server, with its host name unresolved.
+    [[nodiscard]] const HostPort& server() const noexcept { return server_; }
+
+    /// Switches to another server, and forgets what was learned about the previous one. Keeps an unfinished
+    /// lookup, so that a slow name can still be reached after a detour.
+    void move_to(const HostPort& server) {
+        if (server == server_) return;
+        auto resumed = server.host == slow_host_ ? std::exchange(slow_lookup_, {}) : nullptr;
+        if (lookup_) {
+            slow_host_ = server_.host;
+            slow_lookup_ = std::move(lookup_);
+        }
+        server_ = server;
+        lookup_ = std::move(resumed);
+        proven_.clear();
+        useless_.clear();
+    }
+
+    /// Call at the start of each connect.
+    [[gnu::noinline]] void begin() {
+        found_.clear();
+        tried_ = 0;
+        if (server_.port == 0 || is_ip_address(server_.host)) {
+            found_.push_back(server_.host);
+        } else if (!lookup_) {
+            // A lookup that was too slow for an earlier connect is reused: its answer is just as good.
+            lookup_ = system_.look_up(server_.host);
+        }
+        if (lookup_) lookup_->wake_when_done(wake_up_);
+    }
+
+    [[nodiscard]] bool is_looking_up() const { return lookup_ != nullptr; }
+
+    /// Returns false while the lookup is in progress. If it found no address, sets `error`.
+    [[nodiscard]] bool take(std::string& error) {
+        const auto found = lookup_->outcome();
+        if (!found) return false;
+        const auto lookup = std::move(lookup_);  // keeps `found` alive
+        error = found->error;
+        found_ = found->addresses;
+        drop_if(useless_, [this](const std::string& address) {  // DNS may keep changing
+            return !found_.empty() && !has_item(found_, address);
+        });
+        sort_few(found_, [this](const std::string& one, const std::string& other) {
+            return rank_of(one) < rank_of(other);
+        });
+        if (found_.empty() && found->is_transient && !proven_.empty()) found_.push_back(proven_);
+        return true;
+    }
+
+    /// Returns how many addresses are still to be tried.
+    [[nodiscard]] std::size_t left() const noexcept { return found_.size() - tried_; }
+    HostPort next() {
+        current_ = found_[tried_++];
+        return {current_, server_.port};
+    }
+    [[nodiscard]] const std::string& current() const noexcept { return current_; }
+
+    /// Call when a login at the current address succeeds.
+    void on_success() { proven_ = current_; }
+    /// Call when an established connection turns out to be unusable.
+    void on_useless() {
+        if (proven_.empty()) return;
+        drop_equal(useless_, proven_);
+        useless_.push_back(std::exchange(proven_, {}));
+    }
+
+   private:
+    /// Addresses of a lower rank are tried first.
+    [[nodiscard]] std::ptrdiff_t rank_of(const std::string& address) const noexcept {
+        if (address == proven_) return -2;
+        const auto at = std::find(useless_.begin(), useless_.end(), address);
+        return at == useless_.end() ? -1 : at - useless_.begin();
+    }
+
+    System& system_;
+    HostPort server_;
+    std::shared_ptr<WakeUp> wake_up_;
+    typename System::LookupPtr lookup_;
+    std::string slow_host_;  ///< see move_to()
+    typename System::LookupPtr slow_lookup_;
+    std::vector<std::string> found_;  ///< in the order to try them
+    std::size_t tried_ = 0;           ///< how many of found_ were tried
+    std::string current_;
+    std::string proven_;
+    std::vector<std::string> useless_;  ///< the most recent failure comes last
+};
+
+}}}  // namespace redlock::detail

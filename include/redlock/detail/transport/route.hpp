@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+// How to reach a node, and what to remember about it from one connect to the next.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/transport/credentials.hpp"
+#include "redlock/detail/transport/discovery/discovery.hpp"
+#include "redlock/detail/transport/login.hpp"
+#include "redlock/detail/transport/refusals.hpp"
+#include "redlock/detail/transport/resolver.hpp"
+#include "redlock/detail/transport/system.hpp"
+#include "redlock/endpoint.hpp"
+#include "redlock/options.hpp"
+
+namespace redlock { inline namespace v0_6 { namespace detail {
+
+/// Shared by both connections of a node: the one for requests and the subscription.
+template <class System>
+struct NodeMemory {
+    Refusals refusals{};
+    std::optional<Master> master{};  ///< the master that the seeds last named
+    HostPort identified_at{};        ///< where a server last had the run ID that the sentinels named
+    std::string identified_as{};     ///< that run ID
+    /// This call is in progress, or finished too late for its connect.
+    typename System::CredentialsPtr credentials_call{};
+};
+
+/// Belongs to one Connection and outlives its connect attempts.
+template <class System>
+struct Route {
+    using WakeUpPtr = std::shared_ptr<typename System::WakeUp>;
+
+    Route(System& machine, Endpoint node, const Options& settings, WakeUpPtr driver,
+          std::string subscribed_channel, std::shared_ptr<NodeMemory<System>> shared)
+        : system{machine},
+          endpoint{std::move(node)},
+          options{settings},
+          wake_up{std::move(driver)},
+          channel{std::move(subscribed_channel)},
+          memory{std::move(shared)},
+          addresses{machine, host_port_of(endpoint), wake_up},
+          credentials{{endpoint.user(), endpoint.password()}} {
+        if (endpoint.seeds().empty()) return;
+        discovery = std::make_unique<Discovery<System>>(machine, endpoint, credentials, options, wake_up);
+    }
+    Route(const Route&) = delete;
+    Route& operator=(const Route&) = delete;
+
+    System& system;
+    const Endpoint endpoint;
+    const Options& options;
+    const WakeUpPtr wake_up;
+    const std::string channel;  ///< empty unless the connection is a subscription
+    const std::shared_ptr<NodeMemory<System>> memory;
+    Addresses<System> addresses;
+    KnownCredentials credentials;
+    std::unique_ptr<Discovery<System>> discovery{};  ///< null unless the node has seeds
+    FormerConnections former{};
+    std::vector<HostPort> failed{};  ///< see note_failed(); the most recent comes last
+    std::string certificate_name{};  ///< the name to try first for the master's certificate
+    bool has_slow_master = false;    ///< it was answering when the last connect ran out of time
+
+    /// Call when an established connection turns out to be unusable.
+    void on_useless() {
+        addresses.on_useless();
+        if (discovery) note_failed(addresses.server());
+        doubt_seeds();
+    }
+
+    /// Call when a connect fails.
+    void doubt_seeds() {
+        if (discovery && memory->master) discovery->on_useless(*memory->master);
+    }
+
+    /// Later connects try this address of a master after the others.
+    void note_failed(const HostPort& server) {
+        constexpr std::size_t most = 16;
+        drop_equal(failed, server);
+        if (failed.size() == most) failed.erase(failed.begin());
+        failed.push_back(server);
+    }
+
+    /// Starts a call of Options::credentials, or joins the node's current one: a node has one call at a time,
+    /// however long it takes. Returns null if the option is not set.
+    [[nodiscard]] typename System::CredentialsPtr ask_for_credentials() {
+        if (!options.credentials) return nullptr;
+        auto& call = memory->credentials_call;
+        if (!call || !is_usable(call)) call = system.ask_for_credentials(options.credentials, endpoint);
+        call->wake_when_done(wake_up);
+        return call;
+    }
+
+    /// Returns false while `call` runs. Otherwise resets it, and updates `credentials` or sets `error`.
+    [[nodiscard]] bool take_credentials(typename System::CredentialsPtr& call, std::string& error) {
+        const auto answer = call->outcome();
+        if (!answer) return false;
+        const auto finished = std::move(call);  // keeps `answer` alive
+        if (memory->credentials_call == finished) memory->credentials_call.reset();
+        if (answer->error.empty()) {
+            credentials.replace(answer->credentials);
+        } else {
+            error = joined({"credentials: ", credentials.scrubbed(answer->error)});
+        }
+        return true;
+    }
+
+    /// Fetches new credentials for the seeds if they refuse the current ones while the master is connected.
+    void refresh_credentials() {
+        if (discovery->take_is_login_refused() && !refresh_) refresh_ = ask_for_credentials();
+        std::string error;  // the next refusal tries again
+        if (refresh_) static_cast<void>(take_credentials(refresh_, error));
+    }
+
+   private:
+    [[nodiscard]] static HostPort host_port_of(const Endpoint& node) {
+        if (node.scheme() == Endpoint::Scheme::unix_socket) return {node.path()};
+        return {node.host(), node.port()};
+    }
+
+    /// Credentials that arrived too late for one connect serve the next, which may come minutes later. If
+    /// they have expired by then, that login fails and the next one asks again.
+    [[nodiscard]] bool is_usable(const typename System::CredentialsPtr& call) const {
+        constexpr std::chrono::minutes max_age{10};
+        const auto answer = call->outcome();
+        return !answer || (answer->error.empty() && system.now() - answer->at <= max_age);
+    }
+
+    typename System::CredentialsPtr refresh_{};
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+// Decides when a waiting call fails, and with which reason (R55).
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/base/assert.hpp"
+#include "redlock/detail/engine/engine.hpp"
+#include "redlock/detail/lock/failures.hpp"
+#include "redlock/detail/waiting/local_queues.hpp"
+#include "redlock/result.hpp"
+
+namespace redlock { inline namespace v0_6 { namespace detail {
+
+/// There is one for each call that contends. It only reads the queue.
+class FailureTracker {
+   public:
+    FailureTracker(Engine& engine, const LocalQueues& queues, const Waiter& waiter)
+        : engine_{engine}, queues_{queues}, waiter_{waiter} {}
+
+    /// Returns how many attempts have failed, and the reason that stands.
+    [[nodiscard]] std::uint32_t attempts() const noexcept { return attempts_; }
+    [[nodiscard]] const std::optional<Failure>& failure() const noexcept { return failure_; }
+
+    /// Counts a failed attempt. Pass nothing if it says nothing about the nodes: the last reason stays.
+    void note_failure(std::optional<Failure> failure) {
+        if (failure) failure_ = std::move(failure);
+        if (!failure_) failure_ = reason();
+        failure_->set_attempts(++attempts_);
+    }
+
+    [[nodiscard]] std::optional<TimePoint> unreachable_at() const {
+        return queues_.read(waiter_, [&](const LocalQueue& queue) { return queue.unreachable_at(waiter_); });
+    }
+
+    /// Returns true if `end` has passed, or the nodes have been silent for too long.
+    [[nodiscard]] bool is_over(TimePoint end) const {
+        return has_passed(*first_of(end, unreachable_at()), engine_.now());
+    }
+
+    /// For a waiter in line whose timer has fired. The attempt of the front may still be in progress, and so
+    /// have told the queue nothing. Driver only.
+    [[nodiscard]] bool finds_nodes_silent() const {
+        REDLOCK_ASSERT(engine_.is_driver());
+        const TimeBudget& budget = waiter_.budget();
+        if (!has_passed(budget.began + std::min(budget.wait, waiter_.silence_limit()), engine_.now()))
+            return false;
+        // The waiter's budget may date from before a far node had logged in.
+        auto limit = engine_.deadlines().attempt_time(waiter_.spec->rounds_per_attempt(), {waiter_.how.ttl});
+        if (!has_passed(budget.wait_ends(), engine_.now())) limit = std::max(limit, waiter_.silence_limit());
+        REDLOCK_MARK("budget_older_than_far_login", engine_.nodes().have_been_silent(budget.attempt_time) &&
+                                                        !engine_.nodes().have_been_silent(limit));
+        return engine_.nodes().have_been_silent(limit) &&
+               queues_.read(waiter_, [](const LocalQueue& queue) { return !queue.held; });
+    }
+
+    /// Returns the failure of a call whose wait ends between attempts.
+    [[nodiscard]] Failure reason(bool is_silent = false) const {
+        const TimePoint now = engine_.now();
+        bool holds = false;
+        const auto taken_until = queues_.read(waiter_, [&](const LocalQueue& queue) {
+            is_silent = is_silent || queue.outage.has_begun();
+            const LeasePtr& own = queue.held || !waiter_.spec->is_exclusive() ? queue.held : queue.shared;
+            holds = static_cast<bool>(own);
+            return own ? own->valid_until() : queue.taken_until;
+        });
+        const char* const why = is_silent ? "no quorum answered this process's other waiters for "
+                                : holds   ? "this process itself holds "
+                                          : "other callers in this process are waiting for ";
+        Failure failure{is_silent ? errc::unreachable : errc::contended, why + describe(*waiter_.spec)};
+        if (is_silent) return failure_.value_or(failure);
+        if (failure_ && !holds) failure = *failure_;
+        failure.set_attempts(attempts_);
+        std::optional<std::chrono::milliseconds> left;
+        if (taken_until && !has_passed(*taken_until, now))
+            left = std::chrono::ceil<std::chrono::milliseconds>(*taken_until - now);
+        failure.set_holder_remaining(left);
+        return failure;
+    }
+
+    [[nodiscard]] Failure cancelled() const {
+        Failure failure{errc::cancelled, describe(*waiter_.spec),
+                        failure_ ? failure_->nodes() : std::vector<NodeReport>{}};
+        failure.set_attempts(attempts_);
+        return failure;
+    }
+
+   private:
+    Engine& engine_;
+    const LocalQueues& queues_;
+    const Waiter& waiter_;
+    std::uint32_t attempts_ = 0;
+    std::optional<Failure> failure_;
+};
+
+}}}  // namespace redlock::detail
