@@ -59,7 +59,7 @@ class ClusterChaos : public testing::Test {
         const auto held = holder.lock("{t}held", {.ttl = ttl, .wait = 60s, .renew = true});
         ASSERT_TRUE(held) << held.error().message();
         // One cluster may still have been in quarantine. The lock survives a fault only after a renewal has
-        // put its key there (R12).
+        // restored its key there (R12).
         for (RedisCluster& cluster : clusters) {
             RedisServer& master = cluster.master_of("t");
             ASSERT_TRUE(eventually(patience, [&] {

@@ -194,7 +194,7 @@ TEST(ConnectionBackoff, R22_the_backoff_applies_to_a_node_that_answers_only_TIME
     EXPECT_GE(node.count("TIME"), 1U);
 }
 
-// Until the release arrives, the next holder cannot put its key on that node.
+// Until the release arrives, the next holder cannot restore its key on that node.
 TEST(ConnectionBackoff, R64_a_pending_release_reconnects_at_the_pace_of_the_watch) {
     std::atomic<bool> is_down{false};
     const FakeNode node = scripted_node([&](const Request& request) {

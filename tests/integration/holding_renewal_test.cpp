@@ -31,7 +31,7 @@ TEST(HoldingRenewal, A_holder_outlives_its_ttl) {
     const auto token = lock.token();
     Contender contender = another(nodes, lock);
     for (int thirds = 0; thirds < 4; ++thirds) ASSERT_TRUE(is_kept(lock, contender));
-    // On a busy machine a node's key may have expired early. A renewal puts it back.
+    // On a busy machine a node's key may have expired early. A renewal restores it.
     EXPECT_TRUE(eventually(patience, [&] {
         const auto values = nodes.cluster.values("name");
         return std::count(values.begin(), values.end(), token.str()) == 5;
@@ -76,7 +76,7 @@ TEST(HoldingRenewal, R12_a_minority_that_restarts_empty_gets_its_key_back) {
         EXPECT_EQ(node.get("{name}:redlock-fence"), std::to_string(lock.fencing_token()));
     }
     Contender contender = another(nodes, lock);
-    // Keys that were put back count from then on, so two other nodes may fail.
+    // Keys that were restored count from then on, so two other nodes may fail.
     for (const std::size_t i : {2U, 3U}) nodes.cluster[i].kill();
     EXPECT_TRUE(is_kept(lock, contender));
 }
@@ -95,7 +95,7 @@ TEST(HoldingRenewal, R12_a_lock_that_a_quorum_has_lost_is_not_reacquired) {
     Nodes nodes{5};
     auto lock = nodes.hold_everywhere(renewing);
     const auto lost = lock.lost();
-    // A renewal between two DELs would put the first key back. So another client has two of the nodes.
+    // A renewal between two DELs would restore the first key. So another client has two of the nodes.
     for (const std::size_t i : {0U, 1U}) nodes.cluster[i].query({"SET", "name", "of another", "PX", "60000"});
     nodes.cluster[2].query({"DEL", "name"});
     EXPECT_TRUE(eventually(patience, [&] { return lost.stop_requested(); }));

@@ -60,7 +60,7 @@ Lock lock_on_all(FarNodes& nodes, const std::string& name) {
 }
 
 // extend() with a short ttl makes a renewal due within milliseconds, which sets the ttl to 30 s again. One
-// node has lost its key, so the renewal has a key to put back. unlock() follows once `after` has passed.
+// node has lost its key, so the renewal has a key to restore. unlock() follows once `after` has passed.
 void unlock_amid_renewal(FarNodes& nodes, const std::string& name, std::chrono::microseconds after) {
     auto lock = nodes.locks->lock(name, {.ttl = 30s, .wait = 10s, .renew = true}).value();
     nodes.cluster[0].query({"DEL", name});

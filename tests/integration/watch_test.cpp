@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A holder watches its nodes. No renewal is due during these tests, so only a repair can bring a key back.
+// A holder watches its nodes. No renewal is due during these tests, so only a repair can restore a key.
 #include <gtest/gtest.h>
 
 #include <cstddef>
@@ -244,7 +244,7 @@ TEST_F(WatchedServers, a_new_connection_to_the_same_server_starts_no_repair) {
     std::vector<Lock> held(9);
     for (std::size_t i = 0; i < held.size(); ++i) held[i] = locks.lock(std::to_string(i), how).value();
     ASSERT_TRUE(is_asked(cluster[0], 20));
-    // A repair would bring this key back. The questions are about another one.
+    // A repair would restore this key. The questions are about another one.
     ASSERT_EQ(cluster[0].query({"DEL", "4"}).number(), 1);
     ASSERT_GT(cluster[0].query({"CLIENT", "KILL", "TYPE", "normal"}).number(), 0);
     ASSERT_TRUE(is_asked(cluster[0], 50));

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The claims that the simulated clients make.
+// The lock specs that the simulated clients use.
 #pragma once
 
 #include <cstddef>
@@ -14,7 +14,7 @@
 
 namespace redlock::sim {
 
-/// Makes the claims of one client.
+/// Makes the lock specs of one client.
 class LockSpecs {
    public:
     using Ptr = detail::Ref<detail::LockSpec>;

@@ -15,7 +15,7 @@ enum class Property : std::uint8_t {
     bounded,     ///< every call returns within its bound
     /// Once the faults stop, someone gets the lock; without faults, a release notifies a waiter.
     progress,
-    loss_reported,    ///< lost() is triggered no later than the validity ends
+    loss_reported,    ///< a quorum's no loses the lock for all holders; lost() comes by the validity's end
     fencing,          ///< tokens are unique, and increase from one acquisition to the next
     counter_lasts,    ///< a counter outlives the leases that use it, and no request lowers its expiry
     service,          ///< a node votes again within a bounded time after its fault ends

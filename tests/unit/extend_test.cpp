@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Tests extending and putting back (R10 to R13) on in-memory nodes.
+// Tests extensions and restores (R10 to R13) on in-memory nodes.
 #include <gtest/gtest.h>
 
 #include <string>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Tests how a holder gets its key back on a node that lacks it (R12, R52), on in-memory nodes.
+// Tests how a holder restores its key on a node that lacks it (R12, R52), on in-memory nodes.
 #include <gtest/gtest.h>
 
 #include <cstddef>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Tables for the places and the order of local waiters (R47).
+// Tables for the states and the order of local waiters (R47).
 #include "redlock/detail/waiting/wait_list.hpp"
 
 #include <gtest/gtest.h>
@@ -41,7 +41,7 @@ class Letters {
         return waiter != nullptr ? waiter->spec->resources[0][0] : '-';
     }
 
-    // Takes a waiter from the line to any place.
+    // Takes a waiter from the line to any state.
     void bring(char name, WaiterState to) {
         if (to == WaiterState::front_idle || to == WaiterState::deciding)
             wait_list.move_to(at(name), WaiterState::front);
@@ -87,7 +87,7 @@ TEST(WaitList, every_pair_of_places_is_a_move_or_is_forbidden) {
     constexpr std::array<std::string_view, places.size()> moves{
         ".x.x..x",  // from in_line; the columns are in the same order
         "x.x..xx",  // front
-        "xx.x..x",  // resting
+        "xx.x..x",  // front_idle
         "....x.x",  // invited
         "x....xx",  // asking
         "x.....x",  // deciding
