@@ -25,9 +25,9 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// By how much the quarantine must exceed the longest ttl.
 struct QuarantineMargin {
-    std::chrono::milliseconds time =
-        std::chrono::seconds{5};  ///< clients may take this long to leave a master
-    std::string reason{};         ///< empty for that time
+    /// The minimum is the time that clients may need to leave a replaced master.
+    std::chrono::milliseconds time = std::chrono::seconds{5};
+    std::string reason{};  ///< why `time` is above the minimum; empty if it is not
 
     void raise_to(std::chrono::milliseconds longer, std::initializer_list<Part> why) {
         if (longer <= time) return;
@@ -41,8 +41,8 @@ struct QuarantineMargin {
     return !info_field(facts.replication, "min_slaves_good_slaves").empty();
 }
 
-/// A master that is cut off pings the others after half of cluster-node-timeout, and then waits for a whole
-/// one, while a forced failover does not wait at all. A setting that we may not read counts with its default.
+/// A master that is cut off pings the others after half of cluster-node-timeout, and stops a whole timeout
+/// later. A forced failover does not wait for that. If we may not read a setting, its default is assumed.
 [[nodiscard]] inline QuarantineMargin margin_of(const std::vector<NodeFacts>& all) {
     using namespace std::chrono_literals;
     constexpr std::string_view assumed = ", the default, because CONFIG GET did not tell";
@@ -94,7 +94,7 @@ inline void examine_margin(const std::vector<NodeFacts>& all, const Options& opt
     findings.push_back(std::move(finding));
 }
 
-/// A master stops if it misses a majority of the masters, which the only one never does.
+/// A master stops if it cannot reach a majority of the masters. That never happens to the only master.
 inline void examine_only_master(const NodeFacts& facts, std::size_t index, std::vector<Finding>& findings) {
     const bool has_others = members_of(facts.cluster_nodes).size() > 1;
     if (count_shards(facts.cluster_nodes) != 1 || !has_others || needs_replicas(facts)) return;

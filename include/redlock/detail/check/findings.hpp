@@ -32,14 +32,12 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Returns true if a clock offset is large enough to report.
 [[nodiscard]] inline bool is_clock_wrong(std::chrono::microseconds offset,
                                          std::chrono::microseconds latency) {
     constexpr std::chrono::microseconds limit = std::chrono::seconds{1};
     return offset > limit + latency || offset < -limit - latency;
 }
 
-/// Appends the findings for one node.
 class NodeExamination {
    public:
     using Code = Finding::Code;
@@ -266,7 +264,7 @@ class NodeExamination {
                 why, "check(name), with the name of a resource");
         }
         if (refusal.empty()) return;
-        if (refusal.starts_with("READONLY")) return found_replica();  // reached if INFO is denied
+        if (refusal.starts_with("READONLY")) return found_replica();  // the login missed it if INFO is denied
         if (is_cluster_error(refusal)) return found_cluster_error(refusal);
         const bool is_full = refusal == over_maxmemory || has_code(refusal, "OOM");
         found(Severity::error, Code::writes_refused, std::string{refusal}, why,
@@ -432,7 +430,7 @@ class NodeExamination {
               "Options::fencing = false, and no readers; or another service (docs/operate/managed.md)");
     }
 
-    /// Locks work without this key, and users from before it existed lack the right to it.
+    /// This is only a note: locks work without the key, and ACLs written before it existed do not cover it.
     void examine_lists_key() {
         if (facts_.lists_refusal.empty()) return;
         const bool is_denied = denial_of(facts_.lists_refusal) == Denial::key;

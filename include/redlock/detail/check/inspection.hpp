@@ -64,7 +64,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return ttls;
 }
 
-/// Sets the state if a quorum agrees on one token, or on there being no key.
+/// Sets the state if a quorum of the nodes has the same token, or has no key.
 inline void conclude(Inspection& inspection) {
     const std::size_t quorum = quorum_of(inspection.nodes.size());
     for (const Inspection::Node& candidate : inspection.nodes) {

@@ -32,7 +32,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// Collects the rights that a user lacks on one node into one finding.
 class MissingRights {
    public:
-    /// `loss` describes the consequence.
+    /// `loss` says what does not work without the right.
     void lacks(std::string_view right, Denial denial, Severity severity, std::string_view loss) {
         if (denial == Denial::none || denial == Denial::key) return;
         worst_ = std::max(worst_, severity);

@@ -9,7 +9,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "redlock/check.hpp"
@@ -57,7 +56,7 @@ struct SelfQuestion {
 /// does not exist, or has a syntax error that the server finds only after checking the rights.
 struct RightProbe {
     std::string_view right;  ///< as ACL SETUSER names it, without the plus
-    Severity severity{};     ///< of the finding if the right is missing
+    Severity severity{};     ///< how severe the lack of the right is
     std::vector<std::string> words;
     std::string_view loss;  ///< the consequence if the right is missing
 };
@@ -115,9 +114,9 @@ inline constexpr std::string_view no_second_reader = "readers cannot share a res
     probes.push_back({"zrem", of_sets, {"ZREM", unused, "-"}, no_sets});
     if (options.notify) {
         probes.push_back({"publish", Severity::warning, {"PUBLISH", channel, ""}, polling});
-        // This connection must not subscribe, so a script asks instead; old servers cannot tell and pass.
-        // Redis 8 cannot check the command without a channel, so there PUBLISH shows whether the channel is
-        // at fault.
+        // This connection must not subscribe, so a script checks the right instead. Old servers cannot check,
+        // and pass. Redis 8 cannot check SUBSCRIBE without a channel, so there the script uses PUBLISH to see
+        // whether the channel is denied.
         const char* may_subscribe =
             "if redis.acl_check_cmd == nil then return 1 end "
             "local is_told, may = pcall(redis.acl_check_cmd, 'SUBSCRIBE') "
@@ -167,7 +166,7 @@ struct NodeFacts {
     Cause cause = Cause::other;
     std::optional<std::size_t> same_server_as{};
 
-    // Set if the node answered.
+    // Set if the node answered. The fields about a clock jump are set in either case.
     std::string server{};  ///< this and the next three: sections of INFO
     std::string memory{};
     std::string persistence{};
@@ -180,11 +179,11 @@ struct NodeFacts {
     Denial time = Denial::none;
     std::vector<Denial> rights{};        ///< one per RightProbe
     std::vector<std::string> no_keys{};  ///< the resource's keys that the user may not access
-    std::string no_readers_key{};        ///< its set of readers, if the user may not access that
+    std::string no_readers_key{};        ///< the key of the resource's readers, if access is denied
     std::string write_refusal{};         ///< why the node refuses writes; empty if it accepts them
     bool is_write_unknown = false;       ///< true if the user may not write to the probed key
     std::chrono::microseconds latency{0};
-    std::chrono::nanoseconds round_trip{0};  ///< its best recent one
+    std::chrono::nanoseconds round_trip{0};  ///< the node's shortest recent round trip
     std::optional<std::chrono::microseconds> clock_offset{};
     std::optional<std::chrono::microseconds> jump{};
     std::chrono::nanoseconds jump_age{0};
@@ -202,7 +201,7 @@ struct NodeFacts {
     std::string lists_key{};
     std::string lists_refusal{};  ///< set if the user may not use that key, or it has foreign data
 
-    /// These test the URI, so they also work if the node did not answer.
+    /// These functions look at the URI, so they also work if the node did not answer.
     [[nodiscard]] bool is_cluster() const { return is_cluster_uri(endpoint); }
     [[nodiscard]] bool has_seeds() const { return detail::has_seeds(endpoint); }
 };

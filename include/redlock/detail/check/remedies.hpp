@@ -31,7 +31,7 @@ inline constexpr std::string_view silent_end_remedy =
     "if it requires TLS: rediss:// in the URI (or rediss+sentinel://, rediss+cluster://), and Options::tls; "
     "otherwise check that it is running, and read its log";
 
-/// Names the setting that gave a master the address in `fault`.
+/// Returns the server setting to correct if the master's address in `fault` does not work.
 [[nodiscard]] inline std::string_view address_remedy(std::string_view fault) noexcept {
     constexpr std::array remedies{
         Remedy{

@@ -65,7 +65,8 @@ inline void examine_node_count(std::size_t count, std::vector<Finding>& findings
           "use an odd number");
 }
 
-/// Reports each other list once, dangerous ones first. A list is dangerous if any node shows it so.
+/// Reports each different list of nodes that other clients use (R44) once, the dangerous ones first. A list
+/// is dangerous if any node shows that it allows two holders.
 inline void examine_lists(const std::vector<NodeFacts>& all, std::vector<Finding>& findings) {
     constexpr std::string_view remedy =
         "one list for all clients; until then, run only the servers that are in both "
@@ -89,7 +90,7 @@ inline void examine_lists(const std::vector<NodeFacts>& all, std::vector<Finding
     }
 }
 
-/// While two lists are in use, a server may be off on purpose.
+/// While two lists of nodes are in use, a server may be off on purpose, so the remedy must say so.
 inline void warn_against_starting(std::vector<Finding>& findings) {
     if (findings.empty() || findings.front().code != Finding::Code::other_list) return;
     for (Finding& finding : findings) {

@@ -163,8 +163,8 @@ class Survey {
         }
     }
 
-    /// Returns the questions about the server, then the right probes, two probes per key, and last TIME in a
-    /// script.
+    /// Returns, in this order: the questions about the server, the probes for rights, two probes per key, and
+    /// a script that calls TIME.
     [[nodiscard]] std::vector<Words> all_questions() const {
         std::vector<Words> all = self_questions(unused_key_);
         for (const RightProbe& probe : probes_) all.push_back(probe.words);
@@ -231,7 +231,7 @@ class Survey {
         return facts;
     }
 
-    /// If the connection has failed because of a setting, that says more than the ballot.
+    /// If TLS, the credentials or the seeds made the connect fail, that fault says more than the ballot.
     void add_cause(std::size_t i, NodeFacts& facts) const {
         const Fault fault = scheduler_.transport().fault(i);
         const bool is_setting =
@@ -336,7 +336,7 @@ class Survey {
     std::int64_t wall_us_ = 0;  ///< the wall clock at asked_at_
     RoundPtr time_;
     std::vector<RoundPtr> answers_;           ///< one per entry of all_questions()
-    std::vector<RoundPtr> lists_;             ///< per node; null if it was not asked
+    std::vector<RoundPtr> lists_;             ///< per node; null if the node was not asked
     std::vector<RoundPtr> cluster_nodes_;     ///< likewise
     std::vector<RoundPtr> cluster_timeouts_;  ///< likewise
     std::vector<RoundPtr> replica_lags_;      ///< likewise

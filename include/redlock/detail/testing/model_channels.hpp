@@ -38,8 +38,8 @@ class ModelChannels {
     /// Returns the messages published since the last call, in order.
     [[nodiscard]] std::vector<Notice> take_notices() { return std::exchange(notices_, {}); }
 
-    /// Does what lua::notify_next does, and with `calls` what lua::wake does to a writer. Returns what it
-    /// adds to `notified`.
+    /// Does what lua::notify_next does. With `calls`, it also puts a notified writer back into the queue with
+    /// the score `called`, as lua::wake does. Returns the numbers that the script adds to `notified`.
     std::vector<std::int64_t> notify_next(ModelStore& store, std::string_view queue,
                                           std::string_view resource, bool is_read = false, bool calls = false,
                                           std::size_t skipped = 0) {
@@ -69,7 +69,7 @@ class ModelChannels {
         return notified;
     }
 
-    /// Does what lua::writer_ahead does. Without a `resource` only a writer that was called counts.
+    /// Does what lua::writer_ahead does. If `resource` is empty, only a writer that was `called` counts.
     std::optional<std::int64_t> writer_ahead(ModelStore& store, std::string_view queue,
                                              std::string_view resource = {}, std::int64_t since = 0) {
         constexpr std::size_t tail = 8;
@@ -100,7 +100,7 @@ class ModelChannels {
         return std::nullopt;
     }
 
-    /// The score of a writer that was called, before the time is added.
+    /// A writer that the last reader has notified stays in the queue, with this score plus the time in µs.
     static constexpr std::int64_t called = 4'000'000'000'000'000;
 
    private:

@@ -41,7 +41,6 @@ class ModelMeta {
         return ModelReply::words(joined({now, " ", since, " ", history}));
     }
 
-    /// Runs lists_text.
     ModelReply lists(Words arguments) {
         constexpr std::string_view head = "redlock lists\n";
         constexpr std::size_t most_others = 15;

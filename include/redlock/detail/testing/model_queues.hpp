@@ -19,7 +19,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// One call of such a script.
+/// Runs one call of a queue script.
 class ModelQueues {
    public:
     using Words = std::span<const std::string_view>;

@@ -22,7 +22,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// One call of such a script.
+/// Runs one call of a reader script, or of watch_script.
 class ModelReaders {
    public:
     using Words = std::span<const std::string_view>;
@@ -66,7 +66,7 @@ class ModelReaders {
         return fences_ == 0 ? 0 : store_.counter_at(counter_key(i)).value_or(0);
     }
 
-    /// Returns what a fencing value is compared with: the floor of a reading, or else the counter.
+    /// Returns what a fencing token is compared with: the readers' floor, or the counter if nobody reads.
     [[nodiscard]] std::int64_t bar(std::size_t i) {
         const auto reading = store_.reading_at(keys_[i]);
         return reading ? reading->floor : counter(i);
@@ -102,13 +102,18 @@ class ModelReaders {
         return ModelReply::numbers({0, static_cast<std::int64_t>(i) + 1, store_.pttl(keys_[i])});
     }
 
-    /// Returns false if the reading is over.
+    /// Lets our token hold the resource for `ms` from now, or leave it if `ms` is 0. Returns false if no
+    /// holder is left.
     bool set_end(std::size_t i, std::int64_t ms) {
         const std::string_view set = set_key(i);
         const std::int64_t now = store_.now_ms();
         const auto reading = store_.reading_at(keys_[i]);
         if (!reading || reading->sole == token()) {
-            ms > 0 ? store_.expire(keys_[i], now + ms) : static_cast<void>(store_.erase(keys_[i]));
+            if (ms > 0) {
+                store_.expire(keys_[i], now + ms);
+            } else {
+                store_.erase(keys_[i]);
+            }
             return ms > 0;
         }
         if (!reading->sole.empty()) {
@@ -116,8 +121,11 @@ class ModelReaders {
             store_.add_member(set, now + std::max<std::int64_t>(store_.pttl(keys_[i]), 0) + 1, reading->sole);
             store_.find(keys_[i])->value = "redlock:readers " + std::to_string(reading->floor);
         }
-        ms > 0 ? store_.add_member(set, now + ms, token())
-               : static_cast<void>(store_.erase_member(set, token()));
+        if (ms > 0) {
+            store_.add_member(set, now + ms, token());
+        } else {
+            store_.erase_member(set, token());
+        }
         const auto readers = store_.members_of(set);
         if (readers.empty() || readers.back().score <= now) {
             store_.erase(keys_[i]);
@@ -143,7 +151,7 @@ class ModelReaders {
                            keys_[i]);
     }
 
-    /// Returns the reply of a grant, but changes nothing. The proposals start at this argument.
+    /// Returns the reply of a grant, but changes nothing. The proposals start at `proposals_at`.
     ModelReply next_values(std::size_t proposals_at) {
         ModelReply reply = ModelReply::numbers({1});
         for (std::size_t i = 0; i < fences_; ++i) {
@@ -186,8 +194,11 @@ class ModelReaders {
         for (std::size_t i = 0; i < k_; ++i) {
             const std::int64_t before = counter(i);
             if (fences_ != 0) raise_counter(i, reply.elements[1 + i], 3);
-            reads(i) ? enter(i, before, number(2))
-                     : store_.put(keys_[i], token(), store_.in_ms(arguments_[2]));
+            if (reads(i)) {
+                enter(i, before, number(2));
+            } else {
+                store_.put(keys_[i], token(), store_.in_ms(arguments_[2]));
+            }
         }
         return reply;
     }
@@ -252,7 +263,11 @@ class ModelReaders {
         for (std::size_t i = 0; i < k_; ++i) {
             const auto refused = refusal(i, raised);
             if (refused && refused->kind == ModelReply::Kind::error) return *refused;
-            refused ? reply.add_obstacle(*refused) : open.push_back(i);
+            if (refused) {
+                reply.add_obstacle(*refused);
+            } else {
+                open.push_back(i);
+            }
         }
         if (!restores && open.size() < k_) return ModelReply::number(0);
         if (!restores && !std::all_of(open.begin(), open.end(), [&](std::size_t i) { return holds(i); }))
@@ -261,7 +276,7 @@ class ModelReaders {
         return longest > 0 && !restores ? ModelReply::numbers({1, longest}) : reply;
     }
 
-    /// Returns why a resource cannot be extended or put back, in the form that a restore gives it.
+    /// Returns why a resource cannot be extended or restored, in the format of the reply to a restore.
     [[nodiscard]] std::optional<ModelReply> refusal(std::size_t i, std::int64_t raised) {
         if (!is_open(i) && !store_.has(keys_[i], token())) return not_ours(i);
         if (fences_ != 0) {
@@ -289,9 +304,10 @@ class ModelReaders {
             const std::int64_t left = reads(i) ? time_left(i).value_or(0) : store_.pttl(keys_[i]);
             if (left >= number(2) && (reads(i) || !is_exact)) {
                 longest = std::max(longest, left);
+            } else if (reads(i)) {
+                enter(i, before, number(2));
             } else {
-                reads(i) ? enter(i, before, number(2))
-                         : store_.put(keys_[i], token(), store_.in_ms(arguments_[2]));
+                store_.put(keys_[i], token(), store_.in_ms(arguments_[2]));
             }
         }
         return longest;
@@ -320,7 +336,7 @@ class ModelReaders {
     const Words keys_;
     const Words arguments_;
     std::size_t k_ = 0;       ///< the number of resources
-    std::size_t fences_ = 0;  ///< the same, or 0 without fencing
+    std::size_t fences_ = 0;  ///< the number of counters: k_, or 0 without fencing
 };
 
 }}}  // namespace redlock::detail

@@ -25,7 +25,6 @@ class ModelRedis {
    public:
     using Words = std::span<const std::string_view>;
 
-    /// The permissions of a Redis user.
     struct Permissions {
         bool channels = true;  ///< PUBLISH and SUBSCRIBE
         bool queues = true;    ///< keys that end in "queue"

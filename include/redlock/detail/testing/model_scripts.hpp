@@ -3,14 +3,12 @@
 #pragma once
 
 #include <algorithm>
-#include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "redlock/detail/base/format.hpp"
@@ -72,8 +70,7 @@ class ModelScripts {
    private:
     using Entry = ModelStore::Entry;
 
-    /// The inputs of a script call: the resources, their counters and the
-    /// arguments.
+    /// The inputs of a script call. `companions` are the resources' fencing counters.
     struct Scope {
         Words resources;
         Words companions;
@@ -157,15 +154,15 @@ class ModelScripts {
         return ModelReply::number(1);
     }
 
-    /// Returns the text that a raise writes into the counters, or nothing for another request.
+    /// Returns the text that the request writes into the counters if it raises the ceiling (R52), or nothing.
     [[nodiscard]] static std::optional<std::string> raised_to(const Scope& scope) {
         const std::size_t at = 3 + scope.companions.size();
         if (at >= scope.arguments.size()) return std::nullopt;
         return joined({"0", scope.arguments[at]});
     }
 
-    /// Returns the refusal if the key belongs to another client or its counter is above the ceiling, in the
-    /// form that a restore gives it.
+    /// If the key belongs to another client or its counter is above the ceiling, returns that refusal in the
+    /// format of the reply to a restore.
     [[nodiscard]] std::optional<ModelReply> refusal(const Scope& scope, std::size_t i) {
         const std::string_view key = scope.resources[i];
         if (!store_.has(key, scope.arguments[0]) && store_.exists(key))
@@ -215,7 +212,11 @@ class ModelScripts {
         for (std::size_t i = 0; i < scope.resources.size(); ++i) {
             const auto refused = refusal(scope, i);
             if (refused && refused->kind == ModelReply::Kind::error) return *refused;
-            refused ? reply.add_obstacle(*refused) : open.push_back(i);
+            if (refused) {
+                reply.add_obstacle(*refused);
+            } else {
+                open.push_back(i);
+            }
         }
         if (!open.empty()) store_.before_write();
         for (const std::size_t i : open) {

@@ -28,10 +28,10 @@ class ModelServer {
         std::string input{};   ///< the start of an incomplete request
         std::string output{};  ///< replies that the owner has yet to take
         std::string channel{};
-        bool is_closed = false;  ///< the owner should disconnect it
+        bool is_closed = false;  ///< the owner should disconnect the client
     };
 
-    /// `name` tells the server from all others. It has been up for longer than any restart_quarantine.
+    /// `name` must be unique. The server starts with an uptime that exceeds any restart_quarantine.
     ModelServer(std::string name, std::int64_t wall_us)
         : name_{std::move(name)}, now_us_{wall_us}, started_us_{wall_us - 400 * day_us} {}
 
@@ -76,7 +76,6 @@ class ModelServer {
     void forget() { store().forget_all(); }
     void set_refuses_writes(bool refuses) noexcept { refuses_writes_ = refuses; }
 
-    /// Returns when a client last got a reply to TIME.
     [[nodiscard]] std::chrono::steady_clock::time_point told_time_at() const noexcept {
         return told_time_at_;
     }
@@ -104,7 +103,7 @@ class ModelServer {
         return next_fence(resource);
     }
 
-    /// Like take(), but as a reader, beside the present ones.
+    /// Like take(), but adds the token to the resource's readers.
     [[nodiscard]] std::int64_t read(std::string_view resource, std::string_view token,
                                     std::chrono::milliseconds ttl) {
         if (!store().reading_at(resource)) store().erase(resource);
@@ -221,7 +220,10 @@ class ModelServer {
 
     [[nodiscard]] std::string subscribe(std::uint32_t id, std::string_view channel) {
         std::string& subscribed = session(id).channel;
-        if (subscribed.empty()) redis_.channels().subscribe(id, subscribed = channel);
+        if (subscribed.empty()) {
+            subscribed = channel;
+            redis_.channels().subscribe(id, subscribed);
+        }
         if (subscribed != channel) return resp_of(ModelReply::unsupported("a second channel"));
         return joined({"*3\r\n", resp_of_bulk("subscribe"), resp_of_bulk(channel), resp_of_number(1)});
     }

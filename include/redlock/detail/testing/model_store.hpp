@@ -11,7 +11,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "redlock/detail/base/sha1.hpp"
@@ -133,7 +132,7 @@ class ModelStore {
     /// What a resource's value says about its readers.
     struct Reading {
         std::int64_t floor = 0;
-        std::string sole{};  ///< empty if the readers are in their set
+        std::string sole{};  ///< the only reader's token; empty if the readers are in their sorted set
     };
 
     [[nodiscard]] static std::optional<Reading> reading_in(const Entry* entry) {
@@ -165,7 +164,7 @@ class ModelStore {
         return digest;
     }
 
-    /// Returns how a denial names the holder of a key that exists.
+    /// Returns the number that identifies the key's holder in a denial. Precondition: the key exists.
     [[nodiscard]] std::int64_t holder_of(std::string_view key) {
         return reading_at(key) ? held_by_readers : digest_of(find(key)->value);
     }
@@ -220,7 +219,7 @@ class ModelStore {
         expire(key, expires_ms);
     }
 
-    /// Sets when a key expires. It must exist.
+    /// Precondition: the key exists.
     void expire(std::string_view key, std::int64_t expires_ms) {
         find(key)->expires_ms = expires_ms;
         next_expiry_ms_ = std::min(next_expiry_ms_, expires_ms);
@@ -246,7 +245,7 @@ class ModelStore {
         return 1;
     }
 
-    /// Erases a key as a client's write.
+    /// Like erase(), but counts as a client's write: it can be refused, and undone by a crash.
     std::int64_t del(std::string_view key) {
         before_write();
         return erase(key);
@@ -277,7 +276,8 @@ class ModelStore {
 
     void keep_journal() noexcept { keeps_journal_ = true; }
 
-    /// A command runs with all its writes or none, so a crash leaves a state between two commands.
+    /// Call before a command's first write. Throws if writes are refused. Otherwise saves the keys in the
+    /// journal, if one is kept, so that a simulated crash undoes whole commands.
     void before_write() {
         if (!write_refusal_.empty()) throw WriteRefused{};
         constexpr std::size_t longest = 8;

@@ -41,12 +41,12 @@ struct ModelReply {
     [[nodiscard]] static ModelReply wrong_arguments() {
         return error("ERR wrong number of arguments for the script");
     }
-    /// Returns the error for what Redis would do, but the model does not.
+    /// Returns the error for a request that Redis supports, but the model does not.
     [[nodiscard]] static ModelReply unsupported(std::string_view what) {
         return error(std::string{"ERR a redlock::testing node does not support "}.append(what));
     }
 
-    /// Adds the waiters of one resource to the reply of a release, which begins as the number 1.
+    /// Adds one resource's notified waiters to the reply of a release. The first turns the reply 1 into [1].
     void add_notified(const std::vector<std::int64_t>& waiters) {
         constexpr std::size_t most = 400;
         if (kind != Kind::array && !waiters.empty()) *this = numbers({1});
@@ -54,8 +54,8 @@ struct ModelReply {
             elements.push_back(waiters[i]);
     }
 
-    /// Adds one resource's obstacle to the reply of a restore: the largest counter wins, and then the first
-    /// rival.
+    /// Adds the reason why one resource cannot be restored. The reply keeps only one reason: the largest
+    /// counter, or else the first key that another client holds.
     void add_obstacle(const ModelReply& other) {
         const bool is_counter = other.elements[0] == -1;
         if (kind != Kind::array || (is_counter && (elements[0] != -1 || elements[1] < other.elements[1])))

@@ -51,12 +51,12 @@ class SocketServer {
         ::unlink(path_.c_str());
     }
 
-    /// Calls `function(*this)`. Requests that have already arrived run first, so a test need not wait for
-    /// them.
+    /// Runs the requests that have arrived, so that a test need not wait for them, and then
+    /// `function(*this)`.
     template <class Function>
     auto use(const Function& function) {
         const std::lock_guard lock{mutex_};
-        wake_up_.wake();  // the thread gets the mutex after the change
+        wake_up_.wake();  // the server's thread gets the mutex only after `function` has run
         serve();
         return function(*this);
     }
@@ -153,7 +153,7 @@ class SocketServer {
         return timeout;
     }
 
-    /// Does all work that needs no waiting. A hung node leaves it in the sockets, like a stopped process.
+    /// Does all work that needs no waiting. A hung node leaves requests unread, like a stopped process.
     void serve() {
         set_time();
         if (hangs_ || listener_.get() < 0) return;
@@ -168,14 +168,16 @@ class SocketServer {
     void set_time() { model_.set_time(LeaseClock::wall_us() + clock_offset_.count()); }
 
     void accept() {
-        for (int fd = -1; (fd = ::accept(listener_.get(), nullptr, nullptr)) >= 0;) {
+        for (;;) {
+            const int fd = ::accept(listener_.get(), nullptr, nullptr);
+            if (fd < 0) break;
             clients_.push_back({Descriptor::nonblocking(fd), model_.connect()});
         }
         is_out_of_descriptors_ = errno == EMFILE || errno == ENFILE;
     }
 
     void read(Client& client) {
-        // This is more than a socket holds. A client that keeps writing must not stall the others.
+        // Enough reads to empty a socket's buffer. A client that keeps writing must not stall the others.
         constexpr int reads_max = 16;
         ModelServer::Session& session = model_.session(client.id);
         for (int i = 0; i < reads_max && !session.is_closed; ++i) {
@@ -200,7 +202,8 @@ class SocketServer {
             std::string& bytes = client.replies.front().bytes;
             const ssize_t size = send_to(client.socket.get(), bytes);
             if (size < 0) return;  // the socket is full, or the next read() finds it broken
-            if (bytes.erase(0, static_cast<std::size_t>(size)).empty()) client.replies.pop_front();
+            bytes.erase(0, static_cast<std::size_t>(size));
+            if (bytes.empty()) client.replies.pop_front();
         }
     }
 

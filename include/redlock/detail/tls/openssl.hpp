@@ -65,7 +65,6 @@ class OpensslErrors {
         return ERR_GET_REASON(ERR_peek_error()) == ERR_R_MALLOC_FAILURE;
     }
 
-    /// Returns the text of last().
     [[nodiscard]] static std::string text() {
         const unsigned long code = last();
         if (code == 0) return "an error without a message";

@@ -28,7 +28,6 @@
 #include <string_view>
 #include <system_error>
 #include <utility>
-#include <vector>
 
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/tls/openssl.hpp"
@@ -257,7 +256,7 @@ class OpensslContextLoader {
 
     const TlsOptions& options_;
     OpensslPtr<SSL_CTX> context_;
-    bool is_encrypted_ = false;  ///< the key asked for a password
+    bool is_encrypted_ = false;  ///< OpenSSL asked for the key's password
 };
 
 /// Returns the dates of whichever expires first: `leaf` or a certificate of `chain`. Both may be null.
@@ -282,8 +281,8 @@ class OpensslContextLoader {
     return first;
 }
 
-/// Keeps the last session of each node. Thread-safe, and never blocks: if the mutex is taken, the session is
-/// simply not stored or resumed.
+/// Keeps the last session of each node. Thread-safe, and never blocks: if the mutex is taken, a call simply
+/// does nothing.
 class OpensslSessions {
    public:
     /// `peer` has the dates of the chain that verified the session. If `was_refused`, the node has just
@@ -304,8 +303,8 @@ class OpensslSessions {
         if (lock) sessions_.erase(node);
     }
 
-    /// Makes the connection offer the node's last session, and returns the chain that verified it. Returns
-    /// nothing if there is no session to offer.
+    /// Makes the connection offer the node's last session, and returns the dates of the chain that verified
+    /// that session. Returns nothing if there is no session to offer.
     [[nodiscard]] std::optional<CertificateDates> resume(const std::string& node, SSL& connection) {
         const std::unique_lock lock{mutex_, std::try_to_lock};
         if (!lock) return std::nullopt;

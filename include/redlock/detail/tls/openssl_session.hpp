@@ -92,7 +92,6 @@ class OpensslSession final : public TlsSession {
         const long result = state() == State::failed && ssl_ ? SSL_get_verify_result(ssl_.get()) : X509_V_OK;
         return result == X509_V_ERR_HOSTNAME_MISMATCH || result == X509_V_ERR_IP_ADDRESS_MISMATCH;
     }
-    /// Returns true if the handshake resumed an earlier session.
     [[nodiscard]] bool is_resumed() const noexcept { return SSL_session_reused(ssl_.get()) == 1; }
 
     [[nodiscard]] std::optional<CertificateDates> peer_certificate() const override {
@@ -171,7 +170,10 @@ class OpensslSession final : public TlsSession {
                                           self.peer_certificate().value_or(CertificateDates{}),
                                           self.is_retry_);
         } catch (const std::bad_alloc&) {  // the next handshake is a full one
-            if (owner) return static_cast<void>(owner.release()), 0;
+            if (owner) {
+                static_cast<void>(owner.release());  // OpenSSL keeps it
+                return 0;
+            }
         }
         return 1;
     }
@@ -268,11 +270,11 @@ class OpensslSession final : public TlsSession {
     OpensslPtr<SSL> ssl_;
     BIO* incoming_ = nullptr;                  ///< owned by ssl_
     BIO* outgoing_ = nullptr;                  ///< owned by ssl_
-    std::optional<CertificateDates> offered_;  ///< set if it offered a session to resume
+    std::optional<CertificateDates> offered_;  ///< set if we offered a session to resume
     State state_ = State::handshaking;
     std::string unwritten_;           ///< waits until more bytes arrive
     bool is_drained_ = false;         ///< nothing to read until more bytes arrive
-    bool lacks_certificate_ = false;  ///< the node asked for one, and there is none
+    bool lacks_certificate_ = false;  ///< the node asked for a client certificate, and we have none
     std::string error_;
 };
 

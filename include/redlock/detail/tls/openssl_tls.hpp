@@ -115,7 +115,7 @@ class OpensslTls final : public Tls {
     }
 
     /// Reloads the files if they have changed. If that fails, as in the middle of a rotation, sets `error`
-    /// and returns the last context that loaded. A forked child may have none.
+    /// and returns the last context that loaded. In a forked child, that may be null.
     [[nodiscard]] std::shared_ptr<OpensslContext> current(std::string& error) const {
         ProcessState& state = process_state();
         std::shared_ptr<OpensslContext> context;

@@ -24,7 +24,7 @@ class Awaited {
         return outcome_ ? &*outcome_ : nullptr;
     }
 
-    /// Wakes `wake_up` when the result arrives, or now if it has. Does not keep `wake_up` alive.
+    /// Wakes `wake_up` when the result arrives, or at once if it is there. Does not keep `wake_up` alive.
     void wake_when_done(const std::shared_ptr<WakeUp>& wake_up) {
         const std::lock_guard lock{mutex_};
         if (outcome_) return wake_up->wake();
@@ -33,7 +33,8 @@ class Awaited {
             if (listener.lock() == wake_up) return;
             if (listener.expired()) free_slot = &listener;
         }
-        (free_slot != nullptr ? *free_slot : listeners_.emplace_back()) = wake_up;
+        if (free_slot == nullptr) free_slot = &listeners_.emplace_back();
+        *free_slot = wake_up;
     }
 
     void end(Result outcome) {

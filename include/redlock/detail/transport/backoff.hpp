@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstddef>
 #include <cstdint>
 
 #include "redlock/version.hpp"
@@ -20,15 +19,14 @@ class Backoff {
     Backoff(std::chrono::milliseconds min, std::chrono::milliseconds max, TimePoint now)
         : min_{min}, max_{max}, jitter_{static_cast<std::uint32_t>(now.time_since_epoch().count())} {}
 
-    /// Returns true if no failure says anything about a connect that starts `now`. A failure counts during
-    /// its delay, and then for as long as it took. So a steady stream of calls never waits for a second
-    /// connect to time out.
+    /// Returns true if no failure is recent enough to count against a connect that starts `now`. A failure
+    /// counts during its delay, and then for as long as the failed connect took. So a steady stream of calls
+    /// never waits for a second connect to time out.
     [[nodiscard]] bool is_clear(TimePoint now) const noexcept {
         return failures_ == 0 || now > until_ + took_;
     }
     [[nodiscard]] TimePoint until() const noexcept { return until_; }
 
-    /// Call when a request is answered.
     void on_answer(TimePoint up_since, TimePoint now) noexcept {
         if (is_flapping(up_since, now)) return;
         failures_ = 0;
@@ -43,7 +41,7 @@ class Backoff {
         if (!has_answered || is_flapping(up_since, now)) grow(up_since);
     }
 
-    /// Records a failure, and how long it `took` if it is a connect's. The delay counts from `since`.
+    /// Records a failure. The delay counts from `since`. If a connect has failed, `took` is its duration.
     void grow(TimePoint since, TimePoint::duration took = {}) {
         constexpr unsigned doublings = 20;
         const std::int64_t longest = std::min<std::int64_t>(min_.count() << failures_, max_.count());

@@ -30,8 +30,8 @@
 namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Asks the seeds for the master first, if the node has any. Ends as `ready` or `failed` within
-/// connect_timeout. If an address fails, the next one is tried at once; a silent address gets its share of
-/// the time.
+/// connect_timeout. If an address fails, the next one is tried at once. Each address gets a share of the
+/// time, so that a silent one cannot use it all.
 template <class System>
 class ConnectAttempt {
    public:
@@ -58,8 +58,8 @@ class ConnectAttempt {
     /// Returns the most informative fault. Precondition: the attempt has failed.
     [[nodiscard]] Fault fault() const noexcept { return fault_.view(); }
     [[nodiscard]] const Login& login() const noexcept { return *login_; }
-    /// Returns what the login found. For a master named by sentinels, the uptime is capped at the time for
-    /// which they have known it as the master: it may have had its data no longer than that.
+    /// Returns what the login found. If sentinels have named the master, its uptime is capped at the time for
+    /// which they have known it as the master, because it may have had its data for only that long.
     [[nodiscard]] NodeInfo info() const {
         NodeInfo info = login_->info();
         info.certificate = stream_->peer_certificate();
@@ -72,7 +72,7 @@ class ConnectAttempt {
         info.placement.master = name_of(search_.server());
         if (has_fault_ && search_.has_tried_others()) info.placement.detour = fault_.text;
         if (master.epoch >= 0) info.placement.epoch = master.epoch;
-        if (route_.discovery->is_cluster()) {  // the mark has set its history and uptime
+        if (route_.discovery->is_cluster()) {  // the login took history and uptime from the mark
             info.placement.slot = slot_of(route_.endpoint.tag());
             if (!info.history) info.history = "";
             return info;
@@ -154,7 +154,7 @@ class ConnectAttempt {
    private:
     [[nodiscard]] SteadyTime now() const { return route_.system.now(); }
 
-    /// Returns true if the attempt waits for one address, until address_until_.
+    /// Returns true if the attempt waits for one lookup or one address, which has until address_until_.
     [[nodiscard]] bool has_share() const noexcept {
         return stage_ >= Stage::connecting ||
                (stage_ == Stage::looking_up && route_.addresses.is_looking_up());
@@ -180,7 +180,8 @@ class ConnectAttempt {
     /// The seeds of a cluster need the same login as its master, so they wait for Options::credentials.
     void ask_seeds() {
         if (route_.discovery->is_cluster() && !take_credentials()) return;
-        // A far master needs the whole time. An old answer is confirmed before the connection is used.
+        // If the master was too slow for the last connect, skip the seeds to give it the whole time. If their
+        // last answer is stale, MasterWatch confirms it before the connection is used.
         has_skipped_seeds_ = std::exchange(route_.has_slow_master, false) && route_.discovery->reuse(until_);
         if (!has_skipped_seeds_) route_.discovery->ask(until_, Discovery<System>::Purpose::connect);
         take_master();
@@ -190,7 +191,8 @@ class ConnectAttempt {
     /// name another address or another master.
     void take_master() {
         Discovery<System>& discovery = *route_.discovery;
-        for (stage_ = Stage::asking; !discovery.is_asking();) {
+        stage_ = Stage::asking;
+        while (!discovery.is_asking()) {
             if (!discovery.master()) {
                 if (!std::exchange(has_fault_, true)) fault_.set(discovery.fault());
                 return fail();
@@ -213,8 +215,9 @@ class ConnectAttempt {
     void look_up() {
         stage_ = Stage::looking_up;
         opened_ = now();
-        // The master's other addresses need time too. One that answers may use it all.
-        reach_until_ = address_until_ = search_.has_more() ? opened_ + (until_ - opened_) * 2 / 3 : until_;
+        // Leave time for the master's other addresses. If this one answers, it may use that time too.
+        reach_until_ = search_.has_more() ? opened_ + (until_ - opened_) * 2 / 3 : until_;
+        address_until_ = reach_until_;
         has_heard_ = false;
         route_.addresses.begin();
         take_answers();
@@ -230,7 +233,7 @@ class ConnectAttempt {
         if (route_.addresses.left() == 0 || take_credentials()) try_next();
     }
 
-    /// Returns false while Options::credentials runs, or if it has failed, which ends the attempt.
+    /// Returns false while Options::credentials runs, or if that call has failed, which ends the attempt.
     [[nodiscard]] bool take_credentials() {
         std::string error;
         if (credentials_call_ && !route_.take_credentials(credentials_call_, error)) return false;
@@ -254,7 +257,8 @@ class ConnectAttempt {
             search_.first_name();
             if (open()) return;
         }
-        route_.discovery ? take_master() : fail();
+        if (route_.discovery) return take_master();
+        fail();
     }
 
     /// Starts connecting to the current address. Returns false if that fails at once.
@@ -286,7 +290,7 @@ class ConnectAttempt {
                        route_.memory->refusals, now());
         stage_ = Stage::logging_in;
         asked_at_ = now();
-        round_trip_ = asked_at_ - opened_;  // in case the login asks nothing
+        round_trip_ = asked_at_ - opened_;  // stands if the login sends no command
         if (is_connected) {
             if (has_hung_up_at_scripts_) login_->leave_out_scripts();
             if (route_.discovery && route_.discovery->is_cluster())
@@ -326,7 +330,7 @@ class ConnectAttempt {
         accept_if_done();
     }
 
-    /// A login without commands is over before the TLS handshake is.
+    /// A login that sends no command is over at once, but the TLS handshake may still be in progress.
     void accept_if_done() {
         if (login_->is_over() && !stream_->is_in_handshake()) accept();
     }
@@ -349,7 +353,7 @@ class ConnectAttempt {
         }
     }
 
-    /// Rejects an unusable server, because another address may lead to a usable one. Always returns false.
+    /// Makes the attempt ready, or tries the next address if this server is unusable. Always returns false.
     bool accept() {
         const NodeInfo& info = login_->info();
         const bool has_sentinels = route_.discovery && !route_.discovery->is_cluster();
@@ -385,8 +389,9 @@ class ConnectAttempt {
         hang_up(is_tls(fault.cause) ? fault : last_error_or(fault));
     }
 
-    /// If a server hangs up on the script probes, they are skipped for a while, and for the rest of this
-    /// attempt even if it reaches a different server.
+    /// Handles a connection that has ended before the login did. Tries the same address again if another
+    /// certificate name, a full TLS handshake or a login without the script probes may help. Those probes are
+    /// then skipped for a while, and for the rest of this attempt even if it reaches another server.
     void hang_up(const Fault& fault, bool was_connected = true) {
         if (fault.cause == Cause::tls_name && search_.next_name()) {
             if (open()) return;
@@ -403,7 +408,7 @@ class ConnectAttempt {
     }
 
     /// Keeps the most informative fault: a refusal over a timeout, and a timeout over an unreachable address.
-    /// A certificate for another name or a stranger says less than a refusal by the master itself.
+    /// A refusal by the master itself outranks a certificate for another name, or another server's answer.
     [[gnu::noinline]] void note(const Fault& fault) {
         const auto weight = [](const Fault& one) {
             if (one.vote != Vote::refused) return one.vote == Vote::timeout ? 1 : 0;
@@ -422,11 +427,11 @@ class ConnectAttempt {
 
     Route<System>& route_;
     SteadyTime until_;
-    typename System::CredentialsPtr credentials_call_;  ///< null unless it is awaited
+    typename System::CredentialsPtr credentials_call_;  ///< set while the attempt waits for it
     SteadyTime opened_{};
     SteadyTime reach_until_{};    ///< by then, a host must have been looked up and have sent a byte
     SteadyTime login_until_{};    ///< the end of the current address's share
-    SteadyTime address_until_{};  ///< one of those two
+    SteadyTime address_until_{};  ///< the current deadline: reach_until_, a share of it, or login_until_
     SteadyTime asked_at_{};       ///< when the login's first commands went out
     std::chrono::nanoseconds round_trip_{0};
     Stage stage_ = Stage::looking_up;
@@ -435,7 +440,7 @@ class ConnectAttempt {
     std::unique_ptr<Stream> stream_;
     std::optional<Login> login_;
     bool has_hung_up_at_scripts_ = false;
-    bool has_heard_ = false;  ///< from the current address of the master
+    bool has_heard_ = false;  ///< the master's current address has sent something
     bool has_skipped_seeds_ = false;
     bool has_fault_ = false;
     StoredFault fault_;

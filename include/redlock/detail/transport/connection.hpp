@@ -32,8 +32,8 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Has a stream in use, a connect attempt, or neither. It has both if the stream has been silent for so long
-/// that it may be dead. TransportBase documents the public functions.
+/// Holds an open stream, a connect attempt, or neither. It holds both if the stream has been silent for so
+/// long that it may be dead. TransportBase documents the public functions.
 template <class System>
 class Connection {
    public:
@@ -189,7 +189,8 @@ class Connection {
                now() - up_since_ >= route_.options.reconnect_max;
     }
 
-    /// Reads an idle stream. Returns false and sets the fault if it holds anything but replies to the login.
+    /// Reads an idle stream. If it has ended, or holds anything but replies to the login, sets the fault and
+    /// returns false.
     [[nodiscard]] bool drain_login_replies() {
         Received::Kind received = stream_->receive();
         for (; received == Received::Kind::bytes; received = stream_->receive()) {
@@ -228,7 +229,7 @@ class Connection {
         return is_watching() ? route_.discovery->connecting() : nullptr;
     }
 
-    /// If the second connect wins, the next poll reports it in place of the first.
+    /// If the SecondConnect finishes first, it replaces the stream's socket, and the next poll reports it.
     void advance_second(Stream& opening, bool is_ready, SteadyTime when) {
         if (is_ready && opening.second->has_started()) return opening.take_second();
         opening.second->start_if_due(route_.system, when);
@@ -246,7 +247,7 @@ class Connection {
 
     void come_up(TransportEvents& events) {
         REDLOCK_ASSERT(attempt_->stage() == Stage::ready);
-        if (stream_) {  // it was silent, and the new one replaces it
+        if (stream_) {  // the new stream replaces one that has been silent
             const auto ms = std::chrono::floor<std::chrono::milliseconds>(now() - silent_since()).count();
             const std::string text =
                 joined({"no answer for ", ms < 2000 ? ms : ms / 1000, ms < 2000 ? " ms" : " s"});
@@ -271,8 +272,8 @@ class Connection {
 
     [[nodiscard]] bool is_watching() const noexcept { return watch_ && stream_ && !attempt_; }
 
-    /// If no thread has run the I/O for a while, the master may have changed. Holds requests back until a
-    /// seed answers or all have failed to. Callers must wait, or no thread would read the answer.
+    /// If no thread has run the I/O for a while, the master may have changed. This then holds requests back
+    /// until a seed answers or all seeds have failed. Callers must wait, or no thread would read the answer.
     Sent confirm_master() {
         watch_->end_rest();
         if (is_subscription() || !watch_->is_stale(now())) return Sent::accepted;
@@ -293,12 +294,16 @@ class Connection {
         if (route_.memory->master && route_.memory->master->epoch > watch_->followed().epoch) watch_->doubt();
         const bool was_held = std::exchange(is_held_, false);
         if (state == MasterState::same) {
-            if (info_.promotion) info_.promotion->clear();  // the engine may know a later one
+            // Do not report the login's promotion again: the Node may have seen a later one.
+            if (info_.promotion) info_.promotion->clear();
             if (was_held) events.on_up(node_, info_);
             if (stream_) stream_->flush();
             return;
         }
-        if (!was_held || has_requests()) return static_cast<void>(retire_stream(watch_->replaced(), events));
+        if (!was_held || has_requests()) {
+            retire_stream(watch_->replaced(), events);
+            return;
+        }
         close_stream();
         begin_attempt();
         if (!attempt_) report_down(events);
@@ -308,7 +313,7 @@ class Connection {
 
     [[nodiscard]] SteadyTime silent_since() const noexcept { return std::max(heard_at_, asked_at_); }
 
-    /// Returns when the stream's silence calls for action (R19).
+    /// Returns when check_silence() must act if the stream stays silent (R19).
     [[nodiscard]] std::optional<SteadyTime> silent_until() const noexcept {
         if (unanswered_ > 0) return std::max(silent_since() + silence_limit_, backoff_.until());
         if (is_subscription()) return heard_at_ + silence_limit_;
@@ -403,7 +408,8 @@ class Connection {
             if (events.next_reply_counts(node_)) note_answer();
             return events.on_reply(node_, plain);
         }
-        // A master that is cut off says so, but a seed that is cut off with it goes on naming it (R60).
+        // A master that is cut off sends these errors, but a seed that is cut off with it still names it as
+        // the master (R60).
         if (watch_ && begins_with_any(plain.text, {"CLUSTERDOWN", "NOREPLICAS"})) watch_->doubt();
         const auto secrets = route_.credentials.secrets();
         plain.secrets = secrets;
@@ -420,7 +426,8 @@ class Connection {
 
     // ---- ending ------------------------------------------------------------------------------------
 
-    /// Closes the stream without a backoff. Returns true if the attempt survives the report.
+    /// Closes the stream without a backoff, and reports that. Returns true if the same attempt is still in
+    /// progress afterwards.
     bool retire_stream(const Fault& fault, TransportEvents& events) {
         fault_.set(fault);
         close_stream();
@@ -472,7 +479,7 @@ class Connection {
     SteadyTime heard_at_{};          ///< when the last bytes arrived
     SteadyTime asked_at_{};          ///< when unanswered_ last rose from zero
     std::size_t unanswered_ = 0;     ///< requests in flight
-    std::size_t login_replies_ = 0;  ///< how many of them are the login's; their replies come first
+    std::size_t login_replies_ = 0;  ///< how many of those belong to the login; they are answered first
     bool has_answered_ = false;      ///< this stream has had a useful reply
     bool has_spoken_ = false;        ///< this stream has had any reply, even in the login
     std::string refusal_;            ///< the stream's only reply, if that is an error

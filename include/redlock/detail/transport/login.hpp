@@ -67,17 +67,18 @@ class FormerConnections {
     std::vector<Identity> list_;
 };
 
-/// Sends all commands in one write. Before the mark of a cluster, or after an earlier connection, it takes
-/// two: the first replies identify the server, and the old connection to that process is killed before the
-/// rest is sent. Skips commands that the node refused recently (R29).
+/// Usually sends all commands in one write. It needs two if it must write a cluster's mark (R43), or if there
+/// was an earlier connection. The first replies then identify the server, and the old connection to that
+/// process is killed before the rest is sent. Skips commands that the node refused recently (R29).
 ///
-/// A server runs the commands behind a refused AUTH or SELECT as its default user, or in database 0. So
-/// nothing that writes a key or kills a connection goes out before their replies.
+/// If a server refuses AUTH or SELECT, it runs the following commands as its default user, or in database 0.
+/// So no command that writes a key or kills a connection is sent before both have been answered.
 class Login {
    public:
     enum class Outcome : std::uint8_t { in_progress, done, failed };
 
-    /// If `channel` is set, the login also subscribes. It kills one of the `former` connections first (R20).
+    /// If `channel` is set, the login also subscribes. It first kills the `former` connection to the same
+    /// server process, if there is one (R20).
     Login(const Endpoint& endpoint, const KnownCredentials& credentials, const Options& options,
           std::string_view channel, const FormerConnections& former, Refusals& refusals, SteadyTime now)
         : endpoint_{endpoint},
@@ -143,7 +144,8 @@ class Login {
     /// Returns how many replies to the login are still to come after it is done. They can be ignored.
     [[nodiscard]] std::size_t trailing_replies() const noexcept { return trailing_replies_; }
 
-    /// Returns the last reply if it was an error. If the server hangs up next, that is the reason (R29).
+    /// Returns why the login failed, or else the last reply if that was an error. If the server hangs up
+    /// next, that error is the reason (R29).
     [[nodiscard]] const std::string& text() const noexcept { return text_; }
     [[nodiscard]] Cause cause() const noexcept { return cause_; }
     [[nodiscard]] bool is_over() const noexcept { return answered_ == sent_; }
@@ -183,7 +185,7 @@ class Login {
         return step == Step::load || step == Step::by_name || step == Step::by_text;
     }
 
-    /// Returns the key under which a refusal of `step` is remembered, if it is.
+    /// Returns the key under which Refusals remembers a refusal of `step`, or nothing if it does not.
     [[nodiscard]] static std::optional<Question> question_of(Step step) noexcept {
         switch (step) {
             case Step::info_server:
@@ -210,14 +212,15 @@ class Login {
         steps_[sent_++] = step;
     }
 
-    /// A passing error, or one about our rights, says nothing about who the server is.
+    /// Returns true if the reply to CLUSTER NODES shows that the server is not the expected member. A
+    /// transient error or NOPERM says nothing about who the server is.
     [[nodiscard]] bool is_stranger(const redisReply& reply) const {
         const std::string_view text = hiredis::text_of(reply);
         if (reply.type == REDIS_REPLY_ERROR) return is_about_rights(text) && !text.starts_with("NOPERM");
         return !is_view_of_master(text, member_, slot_of(endpoint_.tag()));
     }
 
-    /// Only the observer needs these. Before Redis 7, INFO takes one section at a time.
+    /// Asks for the facts behind UnsafeNodeEvent. Before Redis 7, INFO takes one section at a time.
     void ask_about_risks(OutBuffer& out) {
         send(out, Step::info_memory, {"INFO", "memory"});
         if (!needs_run_id(options_)) send(out, Step::info_persistence, {"INFO", "persistence"});
@@ -231,7 +234,7 @@ class Login {
         return false;
     }
 
-    /// SELECT is confirmed before the first request goes out.
+    /// The login waits for the reply to SELECT, so no request can run in the wrong database.
     void prepare_for_requests(OutBuffer& out) {
         if (!options_.client_name.empty() && may_ask(Question::set_name))
             send(out, Step::set_name, {"CLIENT", "SETNAME", options_.client_name});
@@ -253,8 +256,8 @@ class Login {
         send(out, Step::by_text, {"EVAL", "return 1", "0", "-"});
     }
 
-    /// A cluster needs its mark, which names the replication ID; a plain node can do without (R43). Sentinels
-    /// know their master's age.
+    /// Sends the script that keeps the mark (R43). A cluster must have a mark, which names its replication
+    /// ID. For a plain node it is optional. A master behind sentinels gets none, because they know its age.
     void keep_mark(OutBuffer& out) {
         const std::string key = mark_key();
         if (!endpoint_.tag().empty()) {
@@ -269,7 +272,8 @@ class Login {
         send(out, Step::mark, {"EVAL", mark_text, "1", key, "any"});
     }
 
-    /// A mark that is missing reads as new. This writes it ahead of the first request, without waiting.
+    /// If the login has only read the mark and got an age of zero, the mark may be missing. This writes it
+    /// ahead of the first request, without waiting for the reply.
     void write_mark(OutBuffer& out) {
         if (!only_reads_mark_ || info_.marked_for != std::chrono::seconds{0}) return;
         out.append_command({"EVAL", mark_text, "1", mark_key(), "any"});
@@ -280,7 +284,8 @@ class Login {
         return meta_key(endpoint_.tag(), options_.meta_prefix, "since");
     }
 
-    /// Reads "now since history". A cluster whose reply is unreadable has no known history, and so no vote.
+    /// Parses the reply "now since history". If a cluster's reply is unreadable, its history is unknown, so
+    /// it cannot vote.
     void note_mark(Step step, std::string_view text) {
         std::uint64_t now = 0;
         std::uint64_t since = 0;
@@ -303,7 +308,8 @@ class Login {
         }
     }
 
-    /// Not called if the login fails: a full server refuses every command, whatever the permissions.
+    /// A failed login calls this only if SUBSCRIBE was refused, because a full server refuses every command,
+    /// whatever the permissions.
     void keep_refusals() {
         for (std::size_t i = 0; i < refused_.size(); ++i) {
             if (refused_[i]) refusals_.note(static_cast<Question>(i), now_);
@@ -375,8 +381,9 @@ class Login {
                                                                     : ConditionalDelete::none;
     }
 
-    /// A server does not report when it was promoted. With a backlog and no replicas, it drops the evidence
-    /// after repl-backlog-ttl. Otherwise the evidence stays forever, and must not delay every new client.
+    /// A server does not report when it was promoted. If it has a backlog and no replicas, it forgets the
+    /// promotion after repl-backlog-ttl, so one that it still shows may be recent. Otherwise it shows the
+    /// promotion forever, which must not delay every new client.
     void note_promotion(std::string_view text) {
         if (!needs_run_id(options_) || info_field(text, "second_repl_offset").empty()) return;
         const std::string_view promotion = promotion_of(text);
@@ -386,7 +393,7 @@ class Login {
     }
 
     void note_refusal(Step step, std::string_view text) {
-        if (step == Step::load) info_.loads_scripts = false;  // for whatever reason
+        if (step == Step::load) info_.loads_scripts = false;  // even after a transient error
         if (step == Step::by_name || step == Step::by_text) note_script_refusal(step, text);
         const bool can_use_evalsha = step == Step::by_name && info_.scripts == Scripts::by_name;
         const auto question = question_of(step);

@@ -18,7 +18,6 @@
 #include <string>
 #include <string_view>
 #include <system_error>
-#include <utility>
 #include <vector>
 
 #include "redlock/detail/platform/descriptor.hpp"
@@ -76,7 +75,7 @@ class Socket final : public ByteStream {
 
     [[nodiscard]] const std::string& error() const noexcept override { return error_; }
     [[nodiscard]] int fd() const noexcept override { return fd_; }
-    /// The child may have closed the socket and reused its number.
+    /// Checks the inode, because the forked child may have closed the socket and reused its descriptor.
     void abandon() const noexcept override {
         if (inode_ != 0 && inode_of_socket(fd_) == inode_) ::close(fd_);
     }
@@ -108,7 +107,7 @@ class Socket final : public ByteStream {
     }
 
    private:
-    /// Once this has run, the destructor closes the socket if the other constructor throws.
+    /// The public constructor delegates to this one, so that the destructor closes the socket if it throws.
     explicit Socket(const OuterHandleSlot& outer) noexcept : outer_{outer} {}
 
     void connect_to_path(const std::string& path) {
@@ -134,7 +133,7 @@ class Socket final : public ByteStream {
         inode_ = inode_of_socket(fd_);
     }
 
-    /// Returns 0 if it is no socket, or if the system does not number them.
+    /// Returns 0 if `fd` is not a socket, or if the system gives sockets no inode numbers.
     [[nodiscard]] static ino_t inode_of_socket(int fd) noexcept {
         struct stat about {};
         return ::fstat(fd, &about) == 0 && S_ISSOCK(about.st_mode) ? about.st_ino : 0;
@@ -162,7 +161,6 @@ class Socket final : public ByteStream {
     const OuterHandleSlot& outer_;
 };
 
-/// See IsSystem.
 struct OperatingSystem {
     using WakeUp = detail::WakeUp;
     using LookupPtr = Lookups::StatePtr;

@@ -121,9 +121,9 @@ class Lookups {
     std::vector<StatePtr> in_progress_;
 };
 
-/// The addresses of one server. Every connect resolves the name again and tries all addresses (R22). The one
-/// that last worked comes first; those that proved unusable come last, in rotation. If the lookup fails with
-/// a transient error, only the one that last worked is tried.
+/// The addresses of one server. Every connect resolves the name again and tries all addresses (R22). The
+/// address that last worked comes first. Those that proved unusable come last, the latest failure at the end.
+/// If the lookup fails with a transient error, only the address that last worked is tried.
 template <class System>
 class Addresses {
    public:
@@ -136,7 +136,7 @@ class Addresses {
     [[nodiscard]] const HostPort& server() const noexcept { return server_; }
 
     /// Switches to another server, and forgets what was learned about the previous one. Keeps an unfinished
-    /// lookup, so that a slow name can still be reached after a detour.
+    /// lookup, so that a name that resolves slowly can still be reached after another one was tried.
     void move_to(const HostPort& server) {
         if (server == server_) return;
         auto resumed = server.host == slow_host_ ? std::exchange(slow_lookup_, {}) : nullptr;
@@ -182,7 +182,6 @@ class Addresses {
         return true;
     }
 
-    /// Returns how many addresses are still to be tried.
     [[nodiscard]] std::size_t left() const noexcept { return found_.size() - tried_; }
     HostPort next() {
         current_ = found_[tried_++];

@@ -30,7 +30,7 @@ struct NodeMemory {
     std::optional<Master> master{};  ///< the master that the seeds last named
     HostPort identified_at{};        ///< where a server last had the run ID that the sentinels named
     std::string identified_as{};     ///< that run ID
-    /// This call is in progress, or finished too late for its connect.
+    /// A call of Options::credentials that is in progress, or that finished too late for its connect.
     typename System::CredentialsPtr credentials_call{};
 };
 
@@ -67,7 +67,7 @@ struct Route {
     FormerConnections former{};
     std::vector<HostPort> failed{};  ///< see note_failed(); the most recent comes last
     std::string certificate_name{};  ///< the name to try first for the master's certificate
-    bool has_slow_master = false;    ///< it was answering when the last connect ran out of time
+    bool has_slow_master = false;    ///< the master was answering when the last connect timed out
 
     /// Call when an established connection turns out to be unusable.
     void on_useless() {
@@ -116,7 +116,7 @@ struct Route {
     /// Fetches new credentials for the seeds if they refuse the current ones while the master is connected.
     void refresh_credentials() {
         if (discovery->take_is_login_refused() && !refresh_) refresh_ = ask_for_credentials();
-        std::string error;  // the next refusal tries again
+        std::string error;  // ignored: the next refusal causes another call
         if (refresh_) static_cast<void>(take_credentials(refresh_, error));
     }
 

@@ -10,11 +10,11 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// The kernel resends a lost SYN only after a second, when connect_timeout is over. Only the handshakes race:
-/// of two logins, one could kill the other (R20).
+/// The kernel resends a lost SYN only after a second, and by then the default connect_timeout is over. Only
+/// the TCP handshakes race, not the logins, because one login could kill the other's connection (R20).
 class SecondConnect {
    public:
-    /// The first connect has just started, and has time until `until`.
+    /// Call when the first connect starts. `until` is its deadline.
     SecondConnect(HostPort server, SteadyTime now, SteadyTime until)
         : server_{std::move(server)}, due_{now + (until - now) / 4} {}
 
@@ -30,7 +30,7 @@ class SecondConnect {
     }
 
     [[nodiscard]] bool has_started() const noexcept { return bytes_ != nullptr; }
-    /// The next two need has_started().
+    /// Precondition of interest() and take(): has_started().
     [[nodiscard]] pollfd interest() const noexcept { return {bytes_->fd(), POLLOUT, 0}; }
     [[nodiscard]] std::unique_ptr<ByteStream> take() noexcept { return std::move(bytes_); }
 

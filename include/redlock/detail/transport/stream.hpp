@@ -73,13 +73,12 @@ class Stream {
         if (second) second->abandon();
     }
 
-    /// What poll() should wait for.
     [[nodiscard]] pollfd interest(bool is_connecting = false) const noexcept {
         return {bytes_->fd(),
                 static_cast<short>(is_connecting || has_unwritten() ? POLLIN | POLLOUT : POLLIN), 0};
     }
 
-    /// The second connect has got its answer first. This closes the other one.
+    /// Call if the second connect finishes first. Closes the first socket, and uses the second.
     void take_second() noexcept {
         bytes_ = second->take();
         if (tls_) tls_->move_to(*bytes_);
@@ -182,7 +181,7 @@ class Stream {
     OutBuffer out_;
     ReplyReader replies_;
     std::string error_;
-    int errno_ = 0;  ///< the number behind error_, if it has one
+    int errno_ = 0;  ///< the errno that caused error_, or 0
     std::optional<char> first_byte_;
     bool is_broken_ = false;
     bool may_hold_more_ = false;

@@ -23,7 +23,6 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 
 using SteadyTime = std::chrono::steady_clock::time_point;
 
-/// Where a server listens.
 struct HostPort {
     std::string host;        ///< or the path of a unix socket
     std::uint16_t port = 0;  ///< 0 for a unix socket
@@ -51,15 +50,14 @@ class ByteStream {
     [[nodiscard]] virtual const std::string& error() const noexcept = 0;
     /// The descriptor to pass to System::wait().
     [[nodiscard]] virtual int fd() const noexcept = 0;
-    /// Call it when the stream first becomes writable, or after error(). Returns the errno of the connect, or
-    /// 0.
+    /// Returns the connect's errno, or 0. Call when the stream first becomes writable, or if error() is set.
     [[nodiscard]] virtual int connect_error() = 0;
     /// Returns how many bytes were accepted, or -1 if the stream is broken.
     [[nodiscard]] virtual std::ptrdiff_t send(std::string_view bytes) = 0;
     [[nodiscard]] virtual Received receive(std::span<char> buffer) = 0;
     /// Returns true if the peer has sent something or closed the stream. Consumes nothing.
     [[nodiscard]] virtual bool has_news() const = 0;
-    /// Closes a forked child's copy.
+    /// Closes a forked child's copy of the socket.
     virtual void abandon() const noexcept = 0;
 };
 

@@ -50,7 +50,7 @@ class TlsStream {
         take_outgoing();
     }
 
-    /// Nothing may have been written to the previous stream.
+    /// Switches to another socket. Precondition: nothing was written to the previous one.
     void move_to(ByteStream& bytes) noexcept { bytes_ = &bytes; }
 
     /// Why TLS ended. Empty after an orderly close or a socket error.
@@ -101,7 +101,7 @@ class TlsStream {
         return {Received::Kind::end, 0, end_ ? end_->error : 0};
     }
 
-    /// TLS's own messages, such as session tickets, do not count.
+    /// Returns true if there is plaintext or the stream has ended. Session tickets and the like do not count.
     [[nodiscard]] bool has_news() {
         if (has_plain_or_end()) return true;
         if (!bytes_->has_news()) return false;
@@ -120,7 +120,7 @@ class TlsStream {
         return end_ || session_->state() == State::closed || session_->state() == State::failed;
     }
 
-    /// The order matters: the session notices an end only after it has read what precedes it.
+    /// Call has_plain() first: the session notices the end only after it has read the bytes before it.
     [[nodiscard]] bool has_plain_or_end() { return session_->has_plain() || has_ended(); }
 
     /// Reads once from the socket. Returns true if there may be more.

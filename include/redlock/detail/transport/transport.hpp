@@ -30,7 +30,6 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Keeps one non-blocking connection per node.
 template <class System>
 class BasicTransport : public TransportBase {
    public:
@@ -90,7 +89,7 @@ class BasicTransport : public TransportBase {
     [[nodiscard]] bool poll(TransportEvents& events,
                             std::optional<std::chrono::nanoseconds> timeout) override {
         if (channel_ != wanted_channel_) subscribe();
-        const auto poll_set = poll_set_;  // a thread that takes over makes its own
+        const auto poll_set = poll_set_;  // a copy, because take_over() may replace poll_set_
         auto& sockets = poll_set->sockets;
         sockets.clear();
         sockets.push_back({poll_set->eviction.fd(), POLLIN, 0});

@@ -23,8 +23,8 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// A queue of bytes. The rest is moved to the front only after at least as much has been consumed, so a long
-/// backlog takes linear time however little the socket accepts per write.
+/// A queue of bytes. The pending bytes move to the front only after at least as many have been consumed, so a
+/// long backlog takes linear time however little the socket accepts per write.
 class OutBuffer {
    public:
     [[nodiscard]] bool empty() const noexcept { return bytes_.size() == consumed_; }
@@ -63,8 +63,8 @@ class ReplyReader {
    public:
     enum class Next : std::uint8_t { reply, none, malformed };
 
-    /// The limit per reply, including nested arrays. An array is allocated as soon as its header arrives,
-    /// which must not stall the driver. This is enough for the longest reply about 1,024 resources.
+    /// The limit per reply, including nested arrays. An array is allocated as soon as its header arrives, so
+    /// a huge one would stall the driver. The limit is enough for any reply to a lock of 1,024 resources.
     static constexpr std::size_t max_elements = 8192;
 
     ReplyReader() {

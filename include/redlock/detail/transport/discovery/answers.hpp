@@ -17,14 +17,14 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Collects the answers of a node's seeds, one query after another.
 ///
-/// A query waits for a majority and trusts the newest answer, because a single seed may be cut off from
-/// the others and still name an old master. If fewer answer, they are trusted too, unless their epoch is
-/// older than one trusted before. An older epoch is accepted only if no seed reports the newer one, and
-/// either a majority agrees on it or all seeds have answered. In that case they have lost their state, or
-/// the one that was ahead was wrong.
+/// A query waits for a majority and trusts the newest answer, because a single seed may be cut off from the
+/// others and still name an old master. If fewer answer, they are trusted too, unless their epoch is older
+/// than one trusted before. An older epoch is accepted only if no seed reports the newer one, and either a
+/// majority agrees on the older one or all seeds have answered. In that case the seeds have lost their state,
+/// or the seed that was ahead was wrong.
 ///
-/// The epochs of two clusters cannot be compared. A seed of another cluster than the one trusted before is
-/// ignored, unless a majority of the seeds is in that cluster.
+/// The epochs of two clusters cannot be compared. If a seed is not in the cluster that was trusted before, it
+/// is ignored, unless a majority of the seeds is in its cluster.
 class SeedAnswers {
    public:
     explicit SeedAnswers(std::size_t seed_count) : seed_count_{seed_count} {}
@@ -56,15 +56,16 @@ class SeedAnswers {
     [[nodiscard]] bool is_familiar(const Master& answer) const noexcept {
         return overlap(answer.members, members_);
     }
-    /// Returns true if the answer comes from another cluster than it should, or if there is no telling.
+    /// Returns true if the answer's cluster has no majority of the seeds, and is not the one trusted before.
+    /// Until a cluster is trusted, one without a majority is foreign only if another cluster has answered
+    /// too.
     [[nodiscard]] bool is_foreign(const Master& answer) const {
         if (is_majority(in_cluster_of(answer))) return false;
         return members_.empty() ? in_cluster_of(answer) < answers_.size() : !is_familiar(answer);
     }
 
-    /// Returns true if there is no need to ask the remaining seeds. If answers of one epoch name different
-    /// servers, there is, until a majority agrees. If the client `needs_address`, two addresses of one server
-    /// count as different too.
+    /// Returns true if the remaining seeds need not be asked. If answers of one epoch name different servers,
+    /// a majority must agree first. With `needs_address`, two addresses of one server count as different too.
     [[nodiscard]] bool is_settled(bool needs_address = true) const {
         if (!is_majority(answers_.size())) return false;
         const Master& best_one = best();
@@ -111,12 +112,12 @@ class SeedAnswers {
     }
     [[nodiscard]] bool is_majority(std::size_t count) const noexcept { return count > seed_count_ / 2; }
 
-    /// If any answer lacks its epoch, there is no telling which seeds are cut off.
+    /// If any answer lacks its epoch, the epochs cannot show which seeds are cut off.
     [[nodiscard]] bool have_epochs() const {
         return all_of(answers_, [](const Master& answer) { return answer.epoch >= 0; });
     }
 
-    /// What makes an answer better than another, the weightiest first.
+    /// The criteria for the best answer, the most important first.
     struct Rank {
         bool is_of_our_cluster;
         std::size_t in_its_cluster;
@@ -148,7 +149,7 @@ class SeedAnswers {
     std::vector<Master> answers_;
     bool is_newest_reported_ = false;  ///< some answer was not behind, even if it was dropped
     std::int64_t newest_epoch_ = -1;   ///< the last trusted epoch
-    Members members_;                  ///< of the last trusted answer
+    Members members_;                  ///< the cluster of the last trusted answer
 };
 
 }}}  // namespace redlock::detail

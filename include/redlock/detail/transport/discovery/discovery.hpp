@@ -32,12 +32,12 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Asks one seed after another until SeedAnswers can decide.
 ///
-/// The order rotates with each query, so that every seed is heard. A seed that failed, or whose answer
-/// was outdated, is tried last for the next minute, and on a new connection.
+/// The order rotates with each query, so that every seed is asked. A seed that failed, or whose answer was
+/// outdated, is tried last for the next minute, and on a new connection.
 ///
-/// Each seed gets a share of the time, and one share is left for connecting to the master. All addresses
-/// of a seed's name are tried. Connections to seeds that answered are kept for the next query. A new
-/// connection whose answer is late is also kept, once: the seed may just be far away.
+/// Each seed gets a share of the time, and one share is left for connecting to the master. All addresses of a
+/// seed's name are tried. Connections to seeds that answered are kept for the next query. If the answer on a
+/// new connection is late, that connection gets one more query, because the seed may just be far away.
 template <class System>
 class Discovery {
    public:
@@ -64,7 +64,7 @@ class Discovery {
 
     [[nodiscard]] bool is_cluster() const noexcept { return question_.is_cluster(); }
 
-    /// A query for a connect needs the master's addresses; one for a watch only who it is.
+    /// A query for a connect needs the master's addresses. A query for MasterWatch needs only its identity.
     enum class Purpose : std::uint8_t { connect, watch };
 
     void ask(SteadyTime until, Purpose purpose) {
@@ -100,8 +100,9 @@ class Discovery {
         return is_asking() || master_;
     }
 
-    /// Call if the master that the seeds last named was of no use. If that happens twice, they may be cut off
-    /// from the others, while their names lead to better servers by now (R60).
+    /// Call if the master that the seeds last named was unusable. If that happens twice, the next query
+    /// reconnects to the seeds: they may be cut off, and their names may resolve to other servers by now
+    /// (R60).
     void on_useless(const Master& master) {
         cancel();
         const bool is_again = useless_ && !useless_->is_replaced_by(master);
@@ -111,7 +112,6 @@ class Discovery {
         }
     }
 
-    /// Cancels the query in progress, if any.
     void cancel() {
         if (!is_asking()) return;
         stream().reset();
@@ -201,7 +201,7 @@ class Discovery {
         StreamPtr stream{};
         std::size_t late_replies = 0;  ///< replies still due to an abandoned query
         SteadyTime avoided_until{};    ///< set after a failure
-        std::string fault{};           ///< until its next answer
+        std::string fault{};           ///< cleared by the seed's next answer
     };
 
     [[nodiscard]] SteadyTime now() const { return system_.now(); }
@@ -332,13 +332,21 @@ class Discovery {
     /// If the seed has closed an idle connection, asks again on a new one.
     void on_end(std::string_view text) {
         if (is_reused_ && !question_.has_answers()) return look_up();
-        if (question_.forgo_endpoint()) return stream().reset(), on_answer();
+        if (answer_without_endpoint()) return;
         if (auto session = stream()->without_resumption()) {
             const HostPort server{current().addresses.current(), current().addresses.server().port};
             if (!open(server, std::move(session))) connect_next();
             return;
         }
         leave_address(stream()->fault_at_end(text));
+    }
+
+    /// Call if the stream has failed. Returns true if the answer so far is enough, and takes that answer.
+    [[nodiscard]] bool answer_without_endpoint() {
+        if (!question_.forgo_endpoint()) return false;
+        stream().reset();
+        on_answer();
+        return true;
     }
 
     /// Returns false once the seed has answered or failed.
@@ -348,17 +356,18 @@ class Discovery {
         for (;;) {
             const ReplyReader::Next found = stream()->next(reply);
             if (found == ReplyReader::Next::none) return true;
-            if (found == ReplyReader::Next::malformed && question_.forgo_endpoint())
-                return stream().reset(), on_answer(), false;
-            if (found == ReplyReader::Next::malformed)
-                return leave_address(stream()->fault_of_malformed_reply()), false;
+            if (found == ReplyReader::Next::malformed) {
+                if (!answer_without_endpoint()) leave_address(stream()->fault_of_malformed_reply());
+                return false;
+            }
             if (current().late_replies > 0) {
                 --current().late_replies;
                 continue;
             }
             const Outcome outcome = question_.take(*reply);
-            if (outcome == Outcome::failed) return leave_address(question_.fault()), false;
-            if (outcome == Outcome::answered) return on_answer(), false;
+            if (outcome == Outcome::failed) leave_address(question_.fault());
+            if (outcome == Outcome::answered) on_answer();
+            if (outcome != Outcome::in_progress) return false;
         }
     }
 
@@ -370,11 +379,12 @@ class Discovery {
         current().avoided_until = {};
         current().fault.clear();
         answers_.add(std::move(answer));
-        if (is_doubtful && current().addresses.left() > 0) return connect_next();  // may be another seed
+        // The name's next address may lead to another server, with a better answer.
+        if (is_doubtful && current().addresses.left() > 0) return connect_next();
         leave();
     }
 
-    // ---- one after the other -----------------------------------------------------------------------
+    // ---- moving on to the next ---------------------------------------------------------------------
 
     void leave_address(const Fault& fault) {
         note(fault);
@@ -446,7 +456,7 @@ class Discovery {
     std::size_t left_ = 0;            ///< seeds left in this query, including the current one
     SteadyTime until_{};
     SteadyTime seed_until_{};   ///< the end of the current seed's share
-    SteadyTime share_began_{};  ///< the share of the current address
+    SteadyTime share_began_{};  ///< the start of the current address's share
     SteadyTime share_until_{};
     SteadyTime asked_at_{};
 

@@ -39,9 +39,9 @@ struct MasterAddress {
     HostPort server;
     Rank rank = Rank::preferred;
     std::string_view origin{};  ///< one of address_origin; empty for a sentinel
-    std::string seed{};         ///< who named it first
-    /// Twice the number of seeds that name it. The master's own word counts only half, because it keeps its
-    /// old IP address after a move.
+    std::string seed{};         ///< the first seed that named it
+    /// Each seed that names the address adds 2. If that seed is the master itself, it adds only 1, because a
+    /// master still reports its old IP address after a move.
     int weight = 2;
 };
 
@@ -50,15 +50,15 @@ struct Master {
     /// A sentinel reads the master's run ID every 10 s, so for this long it may name that of a dead process.
     static constexpr std::chrono::seconds identity_lag{15};
 
-    HostPort server;                         ///< compares answers; `addresses` says where to connect
+    HostPort server;                         ///< only for comparing answers; connect to `addresses`
     std::int64_t epoch = -1;                 ///< grows with each failover or move of the slot; -1 if unknown
     std::chrono::milliseconds since{0};      ///< minimum time as master, by a sentinel's clock
     std::string run_id{};                    ///< in a cluster, the member's ID; empty if unknown
-    std::string seed;                        ///< who gave this answer
+    std::string seed;                        ///< the seed that gave this answer
     Members members{};                       ///< the seed's cluster; empty for a sentinel
-    std::vector<MasterAddress> addresses{};  ///< the most promising first
-    std::string hostname{};                  ///< what a member of a cluster announces
-    std::vector<std::string> run_ids{};      ///< all that the seeds name for it
+    std::vector<MasterAddress> addresses{};  ///< sorted by rank, then by weight
+    std::string hostname{};                  ///< in a cluster, the master's announced host name
+    std::vector<std::string> run_ids{};      ///< every run ID that a seed reports for the master
 
     /// Returns true if `other` is a different server, or the same one after a failover. Two seeds may know
     /// one server process by different names.
@@ -68,7 +68,7 @@ struct Master {
         return server != other.server && (!has_epochs || run_id.empty() || run_id != other.run_id);
     }
 
-    /// Returns true if the seeds know who the master is, and it is not the server with this ID (R58).
+    /// Returns true if the seeds have reported run IDs for the master, and `id` is a different one (R58).
     [[nodiscard]] bool excludes(std::string_view id) const noexcept {
         return !id.empty() && !run_ids.empty() && !has_item(run_ids, id);
     }

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// Leads one connect through the master's addresses, and through the names that its certificate may have.
+// Chooses the master's next address during one connect, and the name that its certificate must have.
 #pragma once
 
 #include <algorithm>
 #include <cstddef>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "redlock/detail/base/format.hpp"
@@ -16,8 +15,8 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Tries each address once (R59). Those that have failed before come last, in rotation, so that one that
-/// uses up the whole time cannot hide the others.
+/// Tries each address once (R59). Addresses that have failed before come last, the latest failure at the end,
+/// so that an address that uses up the whole time cannot keep the others from being tried.
 template <class System>
 class MasterSearch {
    public:
@@ -48,9 +47,9 @@ class MasterSearch {
 
     [[nodiscard]] bool has_tried_others() const noexcept { return tried_.size() > 1; }
 
-    /// Returns the address with the name that the certificate must have in place of its host.
+    /// Returns the current address, with its host replaced by the name that the certificate must have.
     [[nodiscard]] HostPort certified() const { return {names_[name_], current_.server.port}; }
-    /// Moves on to the next such name, where later connects begin too. Returns false if there is none.
+    /// Moves on to the next certificate name, which later connects try first. Returns false if there is none.
     [[nodiscard]] bool next_name() {
         if (name_ + 1 >= names_.size()) return false;
         route_.certificate_name = names_[++name_];
@@ -58,9 +57,9 @@ class MasterSearch {
     }
     void first_name() noexcept { name_ = 0; }
 
-    /// Returns false if the server with this run ID cannot be the master that the sentinels name (R58). They
-    /// may not know yet that it has restarted, so a young process may be, if we have met its predecessor
-    /// there.
+    /// Returns false if the server cannot be the master that the sentinels name (R58). They learn of a
+    /// restart late, so a young process with another run ID passes if we met the named process at this
+    /// address.
     [[nodiscard]] bool may_be(const Master& master, const NodeInfo& info) {
         NodeMemory<System>& memory = *route_.memory;
         if (master.excludes(info.run_id)) {
@@ -74,13 +73,13 @@ class MasterSearch {
         return true;
     }
 
-    /// The next connect tries the current address first.
+    /// Takes the current address off the list of failed ones, and keeps its certificate name for next time.
     void forgive() {
         drop_equal(route_.failed, current_.server);
         route_.certificate_name = names_[name_];
     }
 
-    /// Returns the words that follow a fault at the current address.
+    /// Returns the suffix for a fault's text: the current address, and the seed that named it.
     [[nodiscard]] std::string remark() const {
         const bool is_cluster = route_.discovery->is_cluster();
         return joined({" (", name_of(current_.server), is_cluster ? named_by_seed : named_by_sentinel,

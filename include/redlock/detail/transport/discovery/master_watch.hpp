@@ -44,7 +44,7 @@ class MasterWatch {
 
     [[nodiscard]] const Master& followed() const noexcept { return followed_; }
 
-    /// These return why the connection ends, or cannot be used yet.
+    /// replaced() says why the connection ends, and unconfirmed() why it cannot be used yet.
     [[nodiscard]] Fault replaced() const noexcept {
         return {Vote::unreachable, discovery_.is_cluster()
                                        ? "the slot has another master, or another epoch"
@@ -63,8 +63,8 @@ class MasterWatch {
         return when > fresh_until_ || ((is_doubted_ || !is_identified_) && when >= ask_at_);
     }
 
-    /// Starts a query. Restarts one that timed out while no thread was polling: it says nothing about the
-    /// seeds.
+    /// Starts a query, unless one is in progress. If that one has timed out while no thread was polling, it
+    /// says nothing about the seeds, and starts again.
     void ask(SteadyTime when) {
         if (!discovery_.is_asking() || when > asks_until_) {
             if (is_doubted_) discovery_.on_useless(followed_);
@@ -74,14 +74,14 @@ class MasterWatch {
         is_asked_ = true;
     }
 
-    /// Call if the master seems to be cut off. Requests then wait for the next query, which may need new
-    /// connections: a thread that only makes short calls would never finish it.
+    /// Call if the master seems to be cut off. Requests then wait for the next query. That query may need new
+    /// connections, so a thread that only makes short calls would not finish it otherwise.
     void doubt() noexcept { is_doubted_ = true; }
 
     /// Call when a connect starts, which queries the seeds itself.
     void suspend() noexcept { is_asked_ = false; }
 
-    /// A query that is overdue shows that the client is idle. It then waits until a request needs it (R64).
+    /// If a query is overdue, the client is idle. The query is then put off until a request needs it (R64).
     void rest(SteadyTime when) noexcept { is_resting_ = !is_asked_ && when >= ask_at_; }
     void end_rest() noexcept { is_resting_ = false; }
     [[nodiscard]] bool is_resting() const noexcept { return is_resting_; }
@@ -104,8 +104,8 @@ class MasterWatch {
         if (master && followed_.is_replaced_by(*master)) return MasterState::replaced;
         if (master && master->excludes(run_id_) && when - began_ > Master::identity_lag)
             return MasterState::replaced;
-        if (master && !is_identified_ && !master->excludes(run_id_))
-            return MasterState::replaced;  // by a full login
+        // The sentinels no longer exclude this process. Only a new login can give it its full vote.
+        if (master && !is_identified_ && !master->excludes(run_id_)) return MasterState::replaced;
         if (master) {
             confirm(when);
         } else {
@@ -118,7 +118,7 @@ class MasterWatch {
 
    private:
     static constexpr auto interval = std::chrono::seconds{1};
-    static constexpr auto freshness = 2 * interval;  // between queries + per query
+    static constexpr auto freshness = 2 * interval;  // the pause between queries, plus one query
 
     void confirm(SteadyTime when) {
         is_asked_ = false;

@@ -7,7 +7,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/transport/discovery/master.hpp"
@@ -15,7 +14,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Returns nothing unless the text can be a host, and the port is one. The host may be empty.
+/// Returns nothing if the host or the port is invalid. The host may be empty.
 [[nodiscard]] inline std::optional<HostPort> checked_address(std::string_view host, std::uint64_t port) {
     constexpr std::size_t longest = 255;
     if (port == 0 || port > 65535 || host.size() > longest) return std::nullopt;
@@ -25,9 +24,9 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return HostPort{std::string{host}, static_cast<std::uint16_t>(port)};
 }
 
-/// Finds the master of a slot in the reply to CLUSTER SLOTS, which alone shows the preferred endpoint:
-/// [first, last, [host, port, id, …], replicas…]. The host is empty if clients should use that of the seed,
-/// and "?" if the master lacks the host name that the cluster prefers.
+/// Finds the master of a slot in the reply to CLUSTER SLOTS, because CLUSTER NODES lacks the preferred
+/// endpoint. A range is [first, last, [host, port, id, …], replicas…]. The host is empty if clients should
+/// use the seed's host, and "?" if the cluster prefers host names but the master has none.
 [[nodiscard]] inline std::optional<HostPort> preferred_endpoint(const redisReply& ranges, std::uint16_t slot,
                                                                 std::string_view id) {
     for (std::size_t i = 0; i < ranges.elements; ++i) {
@@ -50,7 +49,7 @@ struct MemberAddresses {
     bool is_seed = false;                 ///< the seed is the master
     std::optional<HostPort> preferred{};  ///< see preferred_endpoint()
 
-    /// If the preference is unknown, TLS prefers the host name, which is more often in a certificate.
+    /// If the cluster's preference is unknown, the host name comes first with TLS: more certificates have it.
     void add_to(Master& master, bool uses_tls) const {
         using Rank = MasterAddress::Rank;
         namespace origin = address_origin;

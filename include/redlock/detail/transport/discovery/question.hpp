@@ -47,9 +47,10 @@ class SeedQuestion {
         has_answers_ = false;
         const auto& [user, password] = login_.current();
         is_auth_due_ = with_login && !password.empty();
-        if (is_auth_due_) {
-            user.empty() ? out.append_command({"AUTH", password})
-                         : out.append_command({"AUTH", user, password});
+        if (is_auth_due_ && user.empty()) {
+            out.append_command({"AUTH", password});
+        } else if (is_auth_due_) {
+            out.append_command({"AUTH", user, password});
         }
         has_master_ = false;
         questions_due_ = is_cluster() && !with_endpoint ? 1 : 2;
@@ -71,11 +72,17 @@ class SeedQuestion {
             return is_error ? fail_with(reply) : Outcome::in_progress;
         }
         --questions_due_;
-        if (std::exchange(has_master_, true)) {
-            is_cluster() ? take_slots(reply) : take_details(reply);
-        } else {
+        if (!has_master_) {
+            has_master_ = true;
             const Outcome outcome = is_cluster() ? take_cluster_nodes(reply) : take_address(reply);
-            if (outcome == Outcome::failed) return has_master_ = false, outcome;
+            if (outcome == Outcome::failed) {
+                has_master_ = false;
+                return outcome;
+            }
+        } else if (is_cluster()) {
+            take_slots(reply);
+        } else {
+            take_details(reply);
         }
         if (questions_due_ > 0) return Outcome::in_progress;
         finish();
@@ -83,10 +90,9 @@ class SeedQuestion {
     }
 
     [[nodiscard]] bool has_answers() const noexcept { return has_answers_; }
-    /// Returns how many replies are still to come.
     [[nodiscard]] std::size_t unanswered() const noexcept { return questions_due_ + (is_auth_due_ ? 1 : 0); }
-    /// Call if the connection fails. Returns true if only the preferred endpoint was still due; the answer is
-    /// then complete without it. A cluster with very many ranges of slots exceeds the limit of a reply.
+    /// Call if the connection fails. If only the reply to CLUSTER SLOTS is missing, completes the answer
+    /// without it and returns true. That reply exceeds our size limit if a cluster has very many slot ranges.
     [[nodiscard]] bool forgo_endpoint() {
         if (!is_cluster() || !has_master_ || questions_due_ == 0) return false;
         is_endpoint_refused_ = true;
@@ -165,8 +171,8 @@ class SeedQuestion {
         return is_read ? Outcome::in_progress : fail(no_address);
     }
 
-    /// Reads alternating names and values. During a failover they may still describe the old master; then
-    /// `since` stays zero, but the epoch is already the new one.
+    /// Reads the reply to SENTINEL MASTER, which alternates names and values. During a failover it may still
+    /// describe the old master; then `since` stays zero, but the epoch is already the new one.
     void take_details(const redisReply& reply) {
         if (reply.type != REDIS_REPLY_ARRAY) return;
         HostPort server;
@@ -199,7 +205,7 @@ class SeedQuestion {
     bool has_answers_ = false;
     bool is_login_refused_ = false;
     bool is_endpoint_refused_ = false;
-    bool has_master_ = false;  ///< the first reply has named one
+    bool has_master_ = false;  ///< the first reply has named a master
     Master master_;
     MemberAddresses addresses_;
     StoredFault fault_;
