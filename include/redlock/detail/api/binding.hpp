@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Defines the members of BasicRedlock that name code of the library: the constructors and check().
+// Defines the members of BasicRedlock that instantiate the library: the constructors and check().
 #pragma once
 
 #include <memory>

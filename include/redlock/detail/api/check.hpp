@@ -17,7 +17,6 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Returns `text` as a JSON string.
 [[nodiscard]] inline std::string json_of(std::string_view text) {
     std::string json = "\"";
     for (const char c : printable(text)) {  // valid UTF-8, without control characters
@@ -78,19 +77,21 @@ template <class List>
            one.remedy == other.remedy && one.node.has_value() == other.node.has_value();
 }
 
-/// Returns the nodes on which `finding` was seen in the same words, as the start of its line.
+/// Returns the start of the finding's line, which names all nodes that have the same finding.
 [[nodiscard]] inline std::string nodes_with(const Finding& finding, const CheckReport& report) {
     std::string nodes;
     std::size_t count = 0;
     for (const Finding& other : report.findings) {
-        if (other.node && are_alike(finding, other) && other.what == finding.what)
-            nodes += joined({count++ == 0 ? "" : " and ", other.endpoint});
+        if (other.node && are_alike(finding, other) && other.what == finding.what) {
+            nodes += joined({count == 0 ? "" : " and ", other.endpoint});
+            ++count;
+        }
     }
     if (count > 1 && count == report.nodes.size()) return joined({"all ", count, " nodes: "});
     return count == 0 ? "" : nodes + ": ";
 }
 
-/// Formats `first` and all findings like it: a line for each thing that was seen, then reason and remedy.
+/// Formats `first` and all findings like it: one line per distinct `what`, then the reason and the remedy.
 [[nodiscard]] inline std::string lines_of(const Finding& first, const CheckReport& report) {
     std::string lines;
     std::vector<std::string_view> shown;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The library's side of the ClientInterface: it checks the arguments of each call, and runs the call's task.
+// Implements ClientInterface: checks the arguments of each call, and runs the call's task.
 #pragma once
 
 #include <algorithm>
@@ -74,7 +74,7 @@ class ClientImpl final : public ClientInterface {
         client_.prepare(how);
         const LockSpecPtr spec = spec_of(resources, how, options());
         if (LeasePtr joined = client_.join(spec, how)) return held(std::move(joined), how);
-        // If a lease ends while the will waits for its disk, the rest of the wait serves for another one.
+        // If a lease expires while the will is being saved, try again for the rest of the wait.
         const TimePoint began = options().will ? client_.now() : TimePoint{};
         for (LockOptions rest = how;;) {
             Result<LeasePtr> granted = acquire(spec, rest);
@@ -351,12 +351,12 @@ class ClientImpl final : public ClientInterface {
         }
         if (!fences.empty() && fences.size() != resources.names().size())
             return invalid("each resource needs exactly one fencing token");
-        // If the hand-over arrives again after our death, its next adopter must not have our number (R63).
+        // If we die and the hand-over is delivered again, the next adopter must not get our number (R63).
         if (options().will) fences.clear();
         return std::nullopt;
     }
 
-    /// The zero-length sleep resumes on the driver, after it has read the votes that have arrived.
+    /// Only the driver may read the votes. after_io() resumes there, after reading those that have arrived.
     Task<std::vector<NodeReport>> gather_reports(Ref<const RoundSummary> summary) {
         co_await engine_.after_io();
         co_return engine_.nodes().reports(summary->ballots);

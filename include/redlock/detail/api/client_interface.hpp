@@ -48,7 +48,7 @@ class ClientInterface {
 
     [[nodiscard]] virtual const Options& options() const noexcept = 0;
     [[nodiscard]] virtual const ClockBase& clock() const noexcept = 0;
-    /// Returns why a call with these arguments can never work, if it cannot.
+    /// Returns a failure if a call with these arguments can never work.
     [[nodiscard]] virtual std::optional<Failure> check_call(const Resources& resources,
                                                             const LockOptions& how) const = 0;
 
@@ -68,9 +68,9 @@ class ClientInterface {
 
     [[nodiscard]] virtual Result<Inspection> inspect(std::string_view resource) = 0;
     [[nodiscard]] virtual std::vector<NodeStatus> nodes() = 0;
-    /// Most programs never call this, and it is a tenth of the library. So the caller brings the code.
+    /// The caller passes the code in, because it is a tenth of the library and most programs never use it.
     [[nodiscard]] virtual Result<CheckReport> check(std::string_view resource, Surveyor survey) = 0;
-    /// <redlock/will.hpp> brings its code too, as a task on this scheduler. That is null in a forked child.
+    /// Lets <redlock/will.hpp> run its own code as a task on the scheduler. Returns null in a forked child.
     [[nodiscard]] virtual Scheduler* scheduler() noexcept = 0;
     virtual void run_task(Task<> task) = 0;
 
@@ -81,9 +81,9 @@ class ClientInterface {
     [[nodiscard]] virtual int native_handle() = 0;
     [[nodiscard]] virtual std::optional<std::chrono::steady_clock::time_point> next_deadline() const = 0;
 
-    /// Cancels the waiting calls and all later ones. Returns how many have started since the first time.
+    /// Cancels the waiting calls and all later ones. Returns how many have started since it was first called.
     virtual std::size_t cancel_calls() noexcept = 0;
-    /// The Redlock is destroyed: also waits until those calls have ended. Its Locks keep working.
+    /// For the Redlock's destructor: cancels the calls and waits until they end. The Locks keep working.
     virtual void close(const SyncWaits& callers) noexcept = 0;
 
     // ---- the calls of a Lock -----------------------------------------------------------------------
@@ -121,13 +121,12 @@ class ClientInterface {
     ~ClientInterface() = default;
 };
 
-/// Checks the options, and creates the library's side of a Redlock.
+/// Checks the options, and creates the ClientImpl of a Redlock.
 template <class = Lazy>
 [[nodiscard]] ClientInterface::Owner make_client(std::unique_ptr<TransportBase> transport,
                                                  std::unique_ptr<const ClockBase> clock,
                                                  const Options& options);
 
-/// Runs a Survey.
 template <class = Lazy>
 Task<CheckReport> survey_nodes(Scheduler& scheduler, Token random, std::string resource);
 

@@ -70,8 +70,8 @@ inline constexpr std::string_view white_space = " \t\r\n";
     return text.empty() ? text : text.substr(0, text.find_last_not_of(white_space) + 1);
 }
 
-/// Returns the comma that ends the first URI of a list. Commas between the seeds of a URI belong to it. The
-/// seeds end at the next '/', unless that is part of the next URI's "://" because the name is missing.
+/// Returns the position of the comma that ends the first URI of a list, skipping commas between its seeds.
+/// The seeds end at the next '/', unless the name is missing and that '/' belongs to the next URI's "://".
 [[nodiscard]] inline std::size_t end_of_first(std::string_view uris) {
     constexpr auto none = std::string_view::npos;
     const std::size_t first = std::min(uris.find_first_not_of(white_space), uris.size());

@@ -9,11 +9,11 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Selects our formatters. They name no type, so a program's own are more specialized, and win.
+/// Selects our formatters. They name no type, so a program's own formatter is more specialized, and wins.
 template <class T, class Char>
 concept FormattedAsText = std::same_as<Char, char> &&(std::same_as<T, Failure> || std::same_as<T, errc>);
 
-/// A program's format_as() is a formatter of its own for fmt.
+/// If a program defines format_as() for a type, fmt uses that as its formatter.
 template <class T>
 concept LacksFormatAs = !requires(const T& value) {
     format_as(value);

@@ -26,7 +26,7 @@ namespace redlock { inline namespace v0_6 {
 
 namespace detail {
 
-/// Keeps the threads of this process apart, and remembers why the last attempt failed. Thread-safe.
+/// Excludes the threads of this process from each other, and keeps the last failure. Thread-safe.
 ///
 /// The Redlock's own queue decides who is next. But a lease may expire while its holder is still working; the
 /// next thread then has the lock, yet must not enter.
@@ -34,7 +34,7 @@ class Occupancy {
    public:
     using SteadyTime = std::chrono::steady_clock::time_point;
 
-    /// Returns true if another thread keeps out a reader, or a writer.
+    /// Returns true if a thread inside keeps out a reader (if `reads` is set) or a writer (if not).
     [[nodiscard]] bool is_taken(bool reads) const {
         const std::lock_guard lock{mutex_};
         return !admits(reads);
@@ -115,7 +115,7 @@ inline void OccupancyDeleter::operator()(Occupancy* occupancy) const noexcept {
         "this process itself holds " + (names.empty() ? std::string{"nothing"} : in_quotes(names.front()))};
 }
 
-/// Returns the resources of a SharedMutex as its readers name them.
+/// Returns the resources of a SharedMutex, marked as shared() for its readers.
 [[nodiscard]] inline Resources for_readers(const Resources& resources) {
     std::vector<ResourceAccess> all;
     for (const std::string& name : resources.names()) {
@@ -195,7 +195,10 @@ Result<void> BasicMutex<Transport, Clock>::enter(Mode mode, LockOptions& how,
         if (how.wait.count() == 0 && occupancy_->is_taken(reads)) return detail::held_here(resources_, how_);
         auto lock = locks_.lock(reads ? *to_read_ : resources_, how);
         if (!lock) return std::move(lock).error();
-        const auto store = [&] { (reads ? readers_[thread] : lock_.emplace()) = *std::move(lock); };
+        const auto store = [&] {
+            auto& destination = reads ? readers_[thread] : lock_.emplace();
+            destination = *std::move(lock);
+        };
         if (occupancy_->try_enter(reads, store)) return {};
         lock->unlock();
         if (!occupancy_->wait(reads, how_.stop, end)) return detail::held_here(resources_, how_);

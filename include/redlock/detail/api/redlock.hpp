@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Defines the members of BasicRedlock, except those in binding.hpp. interface.hpp includes this after the
-// declarations.
-// A call that may block copies the pointer first, because another thread may destroy the Redlock meanwhile.
+// Defines the members of BasicRedlock that binding.hpp does not. Included at the end of interface.hpp.
+// A call that may block copies `client_` first, because another thread may destroy the Redlock meanwhile.
 #pragma once
 
 #include <chrono>

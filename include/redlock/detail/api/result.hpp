@@ -40,8 +40,8 @@ namespace detail {
     return category;
 }
 
-/// All shared libraries call one copy of a visible weak function, because it is never inlined. With g++, a
-/// visible static object would keep a plugin from being unloaded.
+/// A visible weak function is never inlined, so all shared libraries call the same copy. A visible static
+/// object would do that too, but with g++ it would keep a plugin from being unloaded.
 [[nodiscard, gnu::weak, gnu::visibility("default")]] const std::error_category& shared_category() noexcept;
 // NOLINTNEXTLINE(misc-definitions-in-headers)
 const std::error_category& shared_category() noexcept { return own_category(); }

@@ -96,8 +96,8 @@ REDLOCK_INLINE Shards& Shards::operator=(Shards&& other) noexcept {
     return *this;
 }
 
-/// Ends the calls of all shards before it destroys any. A resumed coroutine may go on to a shard that has
-/// already been waited for, so this repeats until no call has started meanwhile.
+/// Ends the calls of all shards before it destroys any. A resumed coroutine may start a call on a shard that
+/// is already closed, so this repeats until no new call has started.
 REDLOCK_INLINE Shards::~Shards() {
     const auto cancel_calls = [this] {
         std::size_t late = 0;
@@ -259,7 +259,7 @@ REDLOCK_INLINE void Shards::run_for(detail::AnyDuration time) {
     run_until({}, std::chrono::steady_clock::now() + time.value);
 }
 
-/// Acts as an event loop for all shards. The last thread to leave hands their remaining work back to them.
+/// Acts as an event loop for all shards. The last thread to leave calls end_polling() on each of them.
 REDLOCK_INLINE void Shards::run_until(const std::stop_token& stop,
                                       std::optional<std::chrono::steady_clock::time_point> until) {
     if (shards_.empty() || shards_.front().locks.native_handle() < 0) return;  // moved from, or forked

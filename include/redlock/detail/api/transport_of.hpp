@@ -45,8 +45,7 @@ class TransportOf final : public TransportBase {
     void abandon() override { own_->abandon(); }
     void random(std::span<unsigned char> bytes) const override { own_->random(bytes); }
 
-    // T may lack the rest.
-
+    // The functions below are optional in T.
     [[nodiscard]] std::string_view tag() const override {
         if constexpr (requires { own_->tag(); }) return own_->tag();
         return {};

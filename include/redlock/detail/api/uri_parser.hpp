@@ -204,7 +204,7 @@ class UriParser {
         endpoint_.db_ = number(uri, rest.substr(slash + 1), "db", 0, 1'000'000);
     }
 
-    /// `unnamed` has the default port.
+    /// `unnamed` supplies the default port.
     void parse_seeds(std::string_view uri, std::string_view rest, std::vector<Endpoint::Seed>& seeds,
                      const Endpoint::Seed& unnamed) {
         const std::size_t at = rest.rfind('@');

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Executes wills through the door of a Redlock. will.hpp and the command use this.
+// Executes wills through the ClientInterface of a Redlock, for will.hpp and the command-line tool.
 #pragma once
 
 #include <cstddef>
@@ -22,7 +22,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Returns what has become of each file whose process is dead. It does not look at a file if `skips(path)`.
+/// Executes the wills of dead processes, and returns the result for each. It ignores a file if `skips(path)`.
 template <class Skips>
 [[nodiscard]] Result<std::vector<FoundWill>> execute_each_will(const ClientInterface::Owner& client,
                                                                const std::filesystem::path& directory,
@@ -48,7 +48,7 @@ template <class Skips>
     return wills;
 }
 
-/// Executes one or more directories, and adds up the results.
+/// Executes the wills in one or more directories, and adds up the results.
 class WillTotals {
    public:
     void execute(const ClientInterface::Owner& client, const std::filesystem::path& directory) {
@@ -75,7 +75,7 @@ class WillTotals {
     }
 
    private:
-    /// A failure that calls for another try comes first.
+    /// Keeps the first failure, but prefers `unreachable`, which tells the caller to try again.
     void add(const Failure& failure) {
         ++failures_;
         if (!failure_ || (failure == errc::unreachable && *failure_ != errc::unreachable)) failure_ = failure;

@@ -37,8 +37,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 
 inline constexpr std::size_t most_name_bytes = std::size_t{1} << 20U;
 
-/// Checks the number of names, then each name. A script with too many keys would block its node for all
-/// clients.
+/// The number of names is limited, because a script with too many keys would block its node for all clients.
 [[nodiscard]] inline std::optional<Failure> check_names(const std::vector<std::string>& names) {
     constexpr std::size_t longest_name = std::size_t{64} << 10U;
     constexpr std::size_t most_names = 1024;
@@ -67,7 +66,7 @@ inline constexpr std::size_t most_name_bytes = std::size_t{1} << 20U;
     return std::nullopt;
 }
 
-/// With clusters as nodes, every name needs their hash tag, or its key would belong to another master (R42).
+/// If the nodes are clusters, every name needs their hash tag, or its key would go to another master (R42).
 [[nodiscard]] inline std::optional<Failure> check_names(const std::vector<std::string>& names,
                                                         std::string_view tag) {
     if (auto bad = check_names(names)) return bad;
@@ -84,7 +83,6 @@ inline constexpr std::size_t most_name_bytes = std::size_t{1} << 20U;
     return std::nullopt;
 }
 
-/// Checks the names and, for permits, their number.
 [[nodiscard]] inline std::optional<Failure> check_resources(const Resources& resources,
                                                             std::string_view tag) {
     constexpr std::size_t most_permits = 1024;
@@ -99,7 +97,6 @@ inline constexpr std::size_t most_name_bytes = std::size_t{1} << 20U;
     return too_large("the names of the permits have ", bytes, " bytes in total", most_name_bytes);
 }
 
-/// Returns why the ttl is invalid, if it is.
 [[nodiscard]] inline std::optional<Failure> check_ttl(std::chrono::milliseconds ttl, const Options& options) {
     using namespace std::chrono_literals;
     const auto drift = drift_of(std::clamp(ttl, 0ms, longest_ttl), options);
@@ -146,7 +143,7 @@ inline constexpr std::size_t most_name_bytes = std::size_t{1} << 20U;
     return std::nullopt;
 }
 
-/// Runs on the caller's thread.
+/// Call it on the user's thread, because it calls Observer::observer_for_call().
 [[nodiscard]] inline LockSpecPtr spec_of(const Resources& resources, const LockOptions& how,
                                          const Options& options) {
     auto spec = make_ref<LockSpec>();

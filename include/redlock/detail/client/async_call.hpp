@@ -15,19 +15,19 @@ class WorkQueue;
 
 /// The queues of the sync_wait() calls that concern one thread. Both may be null.
 struct SyncWaits {
-    WorkQueue* of_task = nullptr;    ///< its task is running on this thread, which may be an executor's
-    WorkQueue* of_thread = nullptr;  ///< it blocks this thread
+    WorkQueue* of_task = nullptr;    ///< of the sync_wait() whose task runs here, perhaps in an executor
+    WorkQueue* of_thread = nullptr;  ///< of the sync_wait() that blocks this thread
 };
 
-/// The compiled library has one for the whole program. Header-only, each shared library that hides its
-/// symbols has its own, which its calls pass through the ClientInterface.
+/// Returns this thread's SyncWaits. A compiled build has one variable for the whole program. In a header-only
+/// build, each shared library that hides its symbols has its own, and passes it through the ClientInterface.
 [[nodiscard]] SyncWaits& sync_waits_here() noexcept;
 
 /// A function to run when a call has ended.
 struct Continuation {
     void (*function)(void*) noexcept = nullptr;
     void* argument = nullptr;
-    SyncWaits& (*sync_waits)() noexcept = &sync_waits_here;  ///< the awaiter's
+    SyncWaits& (*sync_waits)() noexcept = &sync_waits_here;  ///< the copy in the awaiter's shared library
 
     void operator()() const noexcept { function(argument); }
 };
@@ -53,7 +53,6 @@ class AsyncCall : public Counted {
     [[nodiscard]] virtual std::shared_ptr<void> client() const noexcept { return nullptr; }
 };
 
-/// A call that failed before it started.
 template <class T>
 class FailedCall final : public AsyncCall<T> {
    public:

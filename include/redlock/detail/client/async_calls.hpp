@@ -150,7 +150,7 @@ class AsyncCalls {
     /// happens at the end" in docs/internals/architecture.md lists the cases.
     void end(bool waits_for_coroutines, const SyncWaits& callers) noexcept {
         thread_local const AsyncCalls* ending = nullptr;
-        if (ending == this) return;  // a coroutine that resumed below has started another call
+        if (ending == this) return;  // a coroutine that this function resumed has started another call
         const AsyncCalls* const before = std::exchange(ending, this);
         std::size_t left = 0;
         TimePoint until{};
@@ -188,8 +188,7 @@ class AsyncCalls {
 
         void run() {
             if (!is_queued_.exchange(false)) return;
-            // Move the work out, so that an executor that keeps finished work does not keep the Client
-            // alive.
+            // Move the work out, or an executor that keeps finished work would keep the Client alive.
             const std::function<void()> work = std::exchange(work_, {});
             const Resumed resumed{calls_, poster_ == std::this_thread::get_id() ? nullptr : &posters_};
             --calls_.unsettled_;
@@ -200,7 +199,7 @@ class AsyncCalls {
         AsyncCalls& calls_;
         std::function<void()> work_;
         const std::thread::id poster_ = std::this_thread::get_id();
-        std::atomic<std::size_t> posters_;  ///< that thread's Resumed scopes, until the executor returns
+        std::atomic<std::size_t> posters_;  ///< the poster's Resumed scopes; 0 once the executor returns
         std::atomic<bool> is_queued_{true};
     };
 
@@ -210,7 +209,7 @@ class AsyncCalls {
     }
 
     /// Returns true if another thread runs a coroutine or is inside an executor, and cannot be waiting for
-    /// this thread. It will end, so it is worth waiting for without a limit.
+    /// this thread. That thread will finish, so end() waits for it without a limit.
     [[nodiscard]] bool has_independent_coroutine() const noexcept {
         const std::size_t resumed = resumed_;  // read first: a poster leaves this count last
         return resumed > Resumed::here(*this) + Resumed::posting_here(*this);

@@ -27,7 +27,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Runs the renewer when a lease is due, and finishes what callers have left unfinished. The engine treats it
 /// like any other waiting caller. The thread starts when it first has work. It leaves user code to
-/// CallbackThreads, so that it is always on time. Thread-safe.
+/// CallbackThreads, so that it is always on time. Thread-safe, unless noted.
 template <class = Lazy>
 class BackgroundThread final {
    public:
@@ -47,8 +47,8 @@ class BackgroundThread final {
         if (!is_running_ && !stop_by_) start_running();
     }
 
-    /// Stops the thread, which waits for renewals in progress until `until`. Returns false if the thread is
-    /// running a user's callback for lack of other threads; that callback may be waiting for the caller.
+    /// Stops the thread, which waits until `until` for running renewals. Returns false if the thread is in a
+    /// user's callback because no other thread could start; that callback may be waiting for the caller.
     [[nodiscard]] bool stop(TimePoint until) {
         std::unique_lock lock{mutex_};
         stop_by_ = until;
@@ -82,8 +82,7 @@ class BackgroundThread final {
         if (is_running_) wake();
     }
 
-    /// Makes the renewer run by `when`. A stream of short locks wakes the thread about once a second, not
-    /// once per lock.
+    /// Makes the renewer run by `when`. Many short locks wake the thread about once a second, not once each.
     void wake_by(TimePoint when) noexcept {
         const std::lock_guard lock{mutex_};
         if (is_running_ && wake_by_ && is_no_later(*wake_by_, when)) return;
@@ -91,7 +90,7 @@ class BackgroundThread final {
         wake();
     }
 
-    /// Triggers lost() or expiring() on a callback thread. The renewer calls this on the background thread.
+    /// Triggers lost() or expiring() on a callback thread. Only the background thread may call it.
     void trigger(const std::stop_source& lost) noexcept {
         if (lost.stop_possible()) run_elsewhere([source = lost]() mutable { source.request_stop(); });
     }
@@ -168,8 +167,7 @@ class BackgroundThread final {
             // If more leases are due already, no wait below would read the replies.
             if (due && has_passed(*due, engine_.now())) static_cast<void>(engine_.try_take_turn());
             const bool is_renewing = renewer_.tasks() > 0;
-            // The background tasks of renewed leases must not wait for a caller, or for an event loop that is
-            // busy.
+            // The background tasks of renewed leases must not wait for a caller or a busy event loop.
             const bool has_background_tasks = engine_.has_background_tasks() && renewer_.renews_any();
             std::unique_lock lock{mutex_};
             if (stop_by_ && (!is_renewing || has_passed(*stop_by_, engine_.now()))) return;
@@ -198,8 +196,7 @@ class BackgroundThread final {
         }
     }
 
-    /// Waits on the engine like any caller: for renewals and background tasks, or until nothing is
-    /// unfinished.
+    /// Waits in the engine like any caller: for renewals and background tasks, or until the engine is idle.
     void wait_in_engine(std::unique_lock<std::mutex>& lock, std::optional<TimePoint> due, Role role) {
         if (std::exchange(has_changed_, false)) {
             has_unfinished_ = has_unfinished_ || role == Role::finisher;
@@ -216,8 +213,8 @@ class BackgroundThread final {
         call_ = nullptr;
     }
 
-    /// Takes the turn that the engine asked for. If another thread is the driver, that thread may not take
-    /// it, so this tries again later.
+    /// Takes the turn that request_turn_at() asked for. If another thread drives, that thread may not take a
+    /// turn in time, so this tries again later.
     void take_requested_turn(std::unique_lock<std::mutex>& lock) {
         const TimePoint asked_for = *reminder_;
         lock.unlock();
@@ -237,8 +234,7 @@ class BackgroundThread final {
         has_changed_ = false;
     }
 
-    /// Limits every wait, because a wait does not count the time that the machine is suspended, but leases
-    /// do.
+    /// Limits every wait, because leases expire while the machine is suspended, but waits do not.
     static constexpr std::chrono::nanoseconds longest_wait = std::chrono::seconds{1};
     static constexpr std::chrono::nanoseconds quiet_period = std::chrono::milliseconds{5};
 

@@ -8,7 +8,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Client implements it with threads, and the simulators without. Thread-safe.
+/// Client implements this interface with threads, and the simulators without. Thread-safe.
 class CallHost {
    public:
     CallHost(const CallHost&) = delete;
@@ -19,11 +19,11 @@ class CallHost {
 
     /// A forked child must not touch anything else: a thread of the parent may have been changing it.
     [[nodiscard]] virtual bool is_forked() const noexcept = 0;
-    /// Call it before acquiring: if there is no thread for the renewals, it throws while nothing is held.
+    /// Call it before acquiring. If the renewal thread cannot start, it throws before any lock is held.
     virtual void prepare(const LockOptions& how) = 0;
-    /// Starts the renewals of a new lease, and lists it in the will. Returns false if it has ended meanwhile.
+    /// Starts a new lease's renewals, and lists it in the will. Returns false if the lease ends meanwhile.
     [[nodiscard]] virtual bool hold(const LeasePtr& lease, const LockOptions& how) = 0;
-    /// Ends the calls on this thread if the Redlock is destroyed, because no other thread drives then.
+    /// If the Redlock is destroyed, drives on this thread until the calls end, because no other thread will.
     virtual void end_calls_if_closed(const SyncWaits& callers) noexcept = 0;
 
    protected:

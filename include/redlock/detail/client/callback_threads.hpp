@@ -20,9 +20,9 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// A pool that grows, so that no callback waits for others longer than `serial_time`: while a callback is
-/// queued, a thread is free for it, up to `threads_max`. Idle threads exit. Each thread shares ownership of
-/// the pool, so a callback may outlive its Redlock. Thread-safe.
+/// A thread pool that grows up to `threads_max`, so that no callback waits for others longer than
+/// `serial_time`. Idle threads exit. Each thread shares ownership of the pool, so a callback may outlive its
+/// Redlock. Thread-safe.
 class CallbackThreads final : public Counted {
    public:
     /// If this many callbacks block, the others wait for them. Lock::lost() documents the number.
@@ -44,8 +44,8 @@ class CallbackThreads final : public Counted {
         changed_.notify_one();
     }
 
-    /// Call this after the last post(). Joins the threads unless a callback remains, because it may be
-    /// waiting for the caller.
+    /// Call this after the last post(). Joins the threads. If a callback remains, a detached thread joins
+    /// them instead, because the callback may be waiting for the caller.
     void close() noexcept {
         std::unique_lock lock{mutex_};
         is_closed_ = true;
@@ -57,7 +57,7 @@ class CallbackThreads final : public Counted {
     }
 
    private:
-    /// Locks are often lost together. Brief callbacks then run in order, and need no thread each.
+    /// Locks are often lost together. For this long their callbacks run one by one, to save threads.
     static constexpr std::chrono::milliseconds serial_time{10};
     static constexpr std::chrono::milliseconds idle_time{100};
 
@@ -117,8 +117,8 @@ class CallbackThreads final : public Counted {
     std::list<std::function<void()>> queue_;
     std::list<std::thread> threads_;
     std::thread ended_;  ///< the last thread that exited; the next to exit joins it
-    /// Counts the threads in a callback. It drops without the mutex, because a thread that only waits for the
-    /// mutex is free.
+    /// Counts the threads in a callback. It is decremented without the mutex, because a thread that only
+    /// waits for the mutex is already free.
     std::atomic<std::size_t> running_{0};
     std::chrono::steady_clock::time_point serial_until_;
     bool is_closed_ = false;

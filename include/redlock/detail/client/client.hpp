@@ -22,7 +22,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Thread-safe.
+/// Thread-safe, unless noted here or in Locker.
 template <class = Lazy>
 class Client : public Locker<>, public CallHost {
    public:
@@ -46,8 +46,7 @@ class Client : public Locker<>, public CallHost {
     [[nodiscard]] OuterLoop<>& outer_loop() noexcept { return outer_loop_; }
     [[nodiscard]] const OuterLoop<>& outer_loop() const noexcept { return outer_loop_; }
 
-    /// Drives, and resumes coroutines, until a stop is requested, `until` has passed or the Redlock is
-    /// destroyed.
+    /// Drives and resumes coroutines until a stop request, the time `until`, or the end of the Redlock.
     void run(const std::stop_token& stop, const std::optional<TimePoint>& until, const SyncWaits& callers) {
         if (is_forked()) return;
         calls().run(stop, until, Role::runner);
@@ -60,7 +59,7 @@ class Client : public Locker<>, public CallHost {
         if (how.renew) background_thread_.start();
     }
 
-    /// The will may wait for a disk, so the renewals start before it, and the last check follows it (R70).
+    /// Saving the will may wait for a disk, so renewals start first, and the validity is checked last (R70).
     [[nodiscard]] bool hold(const LeasePtr& lease, const LockOptions& how) override {
         const bool is_covered = will_ && lease->spec->is_coverable() && cover(*lease);
         start_watching(lease, how);
@@ -69,7 +68,7 @@ class Client : public Locker<>, public CallHost {
         return lease->is_valid_at(now());
     }
 
-    /// Call it after a hand-over, or our death could still free the lock.
+    /// Call it after a hand-over. Otherwise the will could still free the lock if this process dies.
     void save_will(const Lease& lease) noexcept {
         if (will_ && lease.spec->is_coverable()) will_->save();
     }
@@ -85,7 +84,7 @@ class Client : public Locker<>, public CallHost {
         return renewer().warn(lease, std::move(margin));
     }
 
-    /// Releases the lease of a destroyed Lock that a blocking call has returned.
+    /// Releases the lease of a destroyed Lock that came from a blocking call.
     void on_lock_destroyed(const LeasePtr& lease) noexcept {
         if (leave_group(*lease) || lease->state() == LeaseState::released) return;
         const TimePoint until = now() + options().node_timeout;
@@ -98,8 +97,8 @@ class Client : public Locker<>, public CallHost {
         } catch (const std::bad_alloc&) {
             lease->abandon(now());
         }
-        if (background_thread_.owner().use_count() == 1)
-            end_by_ = until;  // the release and the drain share one node_timeout
+        // The last owner's release and the drain share one node_timeout.
+        if (background_thread_.owner().use_count() == 1) end_by_ = until;
     }
 
     // ---- the end, in three steps; see docs/internals/architecture.md -------------------------------
@@ -142,7 +141,7 @@ class Client : public Locker<>, public CallHost {
    private:
     [[nodiscard]] TimePoint end() const { return end_by_ ? *end_by_ : now() + options().node_timeout; }
 
-    /// A lease without renewals is still watched if an observer needs its expiry.
+    /// Also watches a lease without renewals if there is an observer, which must be told when it expires.
     void start_watching(const LeasePtr& lease, const LockOptions& how) {
         if (how.at_least.count() > 0) lease->keep_until = lease->acquired_at + how.at_least;
         if (how.renew) {
@@ -155,7 +154,7 @@ class Client : public Locker<>, public CallHost {
         }
     }
 
-    /// A lease that was passed on has its entry already, unless the previous holder was not covered.
+    /// Lists the lease in the will. If it was passed on, it keeps the previous holder's entry, if any.
     [[nodiscard]] bool cover(Lease& lease) noexcept {
         Grant& grant = *lease.grant;
         const WillWriter::Refusal refusal = grant.will.write(will_, *lease.spec, grant.token, grant.fences);

@@ -35,7 +35,7 @@ class IoThread final {
     }
 
     /// Stops the thread after the Redlock is destroyed. Returns false if the thread is in a user's coroutine,
-    /// which may be the caller or be waiting for the caller.
+    /// because that coroutine may be the caller, or may be waiting for the caller.
     [[nodiscard]] bool stop() {
         calls_.close();
         std::unique_lock lock{mutex_};

@@ -11,7 +11,6 @@
 #include <utility>
 
 #include "redlock/detail/base/lazy.hpp"
-#include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/engine/engine_events.hpp"
@@ -40,7 +39,7 @@
 namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// A blocking call runs one of these tasks with Engine::run(), and an asynchronous call with a RunningCall.
-/// Locker starts no thread, so the simulators use it as it is. Thread-safe.
+/// Locker starts no thread, so the simulators can use it. Thread-safe, except for the "driver only" events.
 template <class = Lazy>
 class Locker : public EngineEvents, public LeaseEvents, public RenewerEvents {
    public:
@@ -63,8 +62,8 @@ class Locker : public EngineEvents, public LeaseEvents, public RenewerEvents {
 
     [[nodiscard]] Acquiring acquire(const LockSpecPtr& spec, const LockOptions& how, Call* call);
 
-    /// Returns a lease in a reader group of this process, or null (R48). It needs no task, and so no engine.
-    /// Try it before try_acquire() and acquire().
+    /// Joins a reader group of this process and returns the lease, or null (R48). It needs no task and no
+    /// engine. Try it before try_acquire() and acquire().
     [[nodiscard]] LeasePtr join(const LockSpecPtr& spec, const LockOptions& how) {
         if (!spec->is_joinable() || how.stop.stop_requested()) return nullptr;
         LeasePtr lease = queues_.join_group(spec, how.ttl);
@@ -82,8 +81,7 @@ class Locker : public EngineEvents, public LeaseEvents, public RenewerEvents {
 
     [[nodiscard]] Task<Result<void>> share(LeasePtr lease, Call* call);
 
-    /// Ends a valid lease whose token other readers still use, which needs no task. Returns false if the
-    /// lease is any other.
+    /// If the lease is valid and other readers use its token, ends it without a task and returns true.
     [[nodiscard]] bool leave_group(Lease& lease) {
         if (!lease.grant->is_joinable) return false;
         const TimePoint left_at = now();
@@ -93,17 +91,19 @@ class Locker : public EngineEvents, public LeaseEvents, public RenewerEvents {
         return true;
     }
 
-    /// Passes the lease on to a local waiter, or releases it and waits for a quorum. A destructor waits
-    /// neither for connections, nor for longer than node_timeout.
+    /// Passes the lease on to a local waiter, or releases it and waits for a quorum. A destructor does not
+    /// wait for connections, and waits for at most node_timeout.
     Task<Result<void>> release(LeasePtr lease, Call* call, bool is_destructor = false);
 
     /// Like release(), but waits for nothing. Returns false if another thread has yet to send the release.
     bool release_in_background(const LeasePtr& lease) noexcept;
 
-    /// Releases a new lease that its caller will not get. An adopted one keeps its keys, so that the adoption
-    /// can be retried.
+    /// Releases a new lease that its caller will not get. An adopted lease keeps its keys for a retry.
     void give_up(const LeasePtr& lease, bool is_adoption) noexcept {
-        if (!is_adoption) return static_cast<void>(release_in_background(lease));
+        if (!is_adoption) {
+            release_in_background(lease);
+            return;
+        }
         renewer_.forget(*lease);
         const TimePoint ended = now();
         if (lease->begin_hand_over(ended) == LeaseState::held && reporter_)
@@ -113,7 +113,7 @@ class Locker : public EngineEvents, public LeaseEvents, public RenewerEvents {
     /// Returns the token for the adopter, or nothing; see Algorithm::hand_over().
     Task<std::optional<Token>> hand_over(LeasePtr lease);
 
-    // ---- the calls that run upwards ----------------------------------------------------------------
+    // ---- events from the engine, the leases and the renewer ----------------------------------------
 
     void on_notice(std::size_t node, std::string_view payload) final {
         waiting_.node_queue().on_notice(node, payload);

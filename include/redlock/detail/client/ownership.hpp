@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Lets an owner of a Client leave without waiting for its destructor.
+// Lets an owner drop its reference to a Client without waiting for the Client's destructor.
 #pragma once
 
 #include <memory>
@@ -9,13 +9,13 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Is set while this thread is in drop_without_waiting(). A deleter takes no arguments, so it asks here.
+/// True while this thread is in drop_without_waiting(). The deleter reads it, because it takes no flag.
 [[nodiscard]] inline bool& must_not_wait() noexcept {
     thread_local bool is_set = false;
     return is_set;
 }
 
-/// Drops one ownership. If it is the last, another thread runs the destructor.
+/// Drops one reference. If it is the last, another thread runs the destructor.
 inline void drop_without_waiting(std::shared_ptr<void> owner) noexcept {
     const bool before = std::exchange(must_not_wait(), true);
     owner.reset();

@@ -37,7 +37,7 @@ struct CancelCall {
     }
 };
 
-/// Returns an executor that gives work to the thread in sync_wait(), or does it at once if that has left.
+/// Returns an executor that queues work for the thread in sync_wait(), or runs it if that thread has left.
 [[nodiscard]] inline Executor executor_of(Ref<WorkQueue> waiting_thread, const AsyncCalls& calls) {
     return [queue = std::move(waiting_thread), owner = &calls](const std::function<void()>& work) {
         if (!queue->add(owner, work)) work();
@@ -45,7 +45,7 @@ struct CancelCall {
 }
 
 /// Runs one of Locker's tasks without a waiting thread. `Value` is a lease, or void for an extension or a
-/// release. The awaiter owns the call, and so does the engine until the coroutine has been resumed.
+/// release. The awaiter owns the call. The engine owns it too, until the coroutine has been resumed.
 template <class Value>
 class RunningCall final : public AsyncCall<Result<Value>>, private Call, private TaskDone, private Callback {
    public:
@@ -112,8 +112,7 @@ class RunningCall final : public AsyncCall<Result<Value>>, private Call, private
         has_result_ = false;
         Result<Value> result = task_.take();
         if constexpr (gives_lock) {
-            if (result &&
-                (*result)->remaining(host_.locker().now()).count() <= 0) {  // the coroutine resumed too late
+            if (result && (*result)->remaining(host_.locker().now()).count() <= 0) {
                 give_up(*result);
                 result = seen_too_late(*(*result)->spec);
             }
@@ -139,8 +138,8 @@ class RunningCall final : public AsyncCall<Result<Value>>, private Call, private
         on_stop_.reset();  // these callbacks use the host
         on_closing_.reset();
         discard();
-        static_cast<void>(
-            Task<Result<Value>>{std::move(task_)});  // destroys the frame, which refers to the engine
+        // Destroy the coroutine frame now, because it refers to the engine.
+        static_cast<void>(Task<Result<Value>>{std::move(task_)});
         drop_without_waiting(std::move(client_));
     }
 
@@ -152,8 +151,8 @@ class RunningCall final : public AsyncCall<Result<Value>>, private Call, private
         on_stop_.emplace(lock_options_.stop.itself(), CancelCall{host_, *this});
     }
 
-    /// Makes the thread in sync_wait() drive for this call. That thread also resumes the coroutine if the
-    /// call has no executor, unless an earlier executor has moved the coroutine to another thread and the
+    /// Makes the thread in sync_wait() drive for this call. If the call has no executor, that thread also
+    /// resumes the coroutine, unless an earlier executor has moved the coroutine to another thread and the
     /// Redlock has a runner.
     void join_sync_wait() {
         waiting_thread_ = Ref<WorkQueue>{continuation_.sync_waits().of_task};
@@ -180,8 +179,7 @@ class RunningCall final : public AsyncCall<Result<Value>>, private Call, private
             host_.locker().engine().finish(*this, nullptr);
             return this->drop_reference();
         }
-        // An abandoned call needs the callback too, so that the user's objects are not destroyed inside the
-        // engine.
+        // An abandoned call gets a callback too, so that user objects are not destroyed inside the engine.
         if (before == State::abandoned) this->callback_thread = CallbackThread::any;
         host_.locker().engine().finish(*this, this);
     }

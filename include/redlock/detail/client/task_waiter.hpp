@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Implements sync_wait(): a thread waits for a task, and meanwhile drives the Redlocks whose calls the task
-// awaits.
+// Implements sync_wait(): a thread waits for a task, and meanwhile drives the Redlocks that the task uses.
 #pragma once
 
 #include <algorithm>
@@ -27,7 +26,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// A Redlock for the waiting thread to drive.
 struct Drivable {
     std::shared_ptr<void> owner;
-    void* self;  ///< its AsyncCalls
+    void* self;  ///< the Redlock's AsyncCalls
     /// Drives until a stop is requested or the limit has passed. Returns false if the Redlock is gone.
     bool (*drive)(void* self, const std::stop_token& stop, std::chrono::nanoseconds limit);
     std::size_t calls = 0;  ///< counts the task's calls in progress
@@ -50,7 +49,7 @@ class WorkQueue final : public Counted {
     }
     /// Returns the Redlocks on which the task has calls in progress, and forgets the others.
     [[nodiscard]] std::vector<Drivable> busy_engines() {
-        std::vector<Drivable> all;  // outlives the lock, because it may be a Client's last owner
+        std::vector<Drivable> all;  // destroyed after the unlock, because it may be a Client's last owner
         const std::lock_guard lock{mutex_};
         all = engines_;
         drop_if(engines_, [](const Drivable& engine) { return engine.calls == 0; });
@@ -73,7 +72,7 @@ class WorkQueue final : public Counted {
     }
     /// Runs all queued work. Returns true if the task has ended; the queue then accepts no more work.
     [[nodiscard]] bool run() {
-        std::vector<Drivable> forgotten;  // outlives the lock, as in busy_engines()
+        std::vector<Drivable> forgotten;  // destroyed after the unlock, as in busy_engines()
         std::unique_lock lock{mutex_};
         while (!work_.empty()) run(work_.begin(), lock);
         is_closed_ = has_ended_;
@@ -81,7 +80,6 @@ class WorkQueue final : public Counted {
         return has_ended_;
     }
 
-    /// Runs one piece of this owner's work, if there is any.
     void run_one_of(const void* owner) {
         std::unique_lock lock{mutex_};
         const auto is_its = [owner](const Item& item) { return item.owner == owner; };
@@ -155,7 +153,7 @@ class TaskWaiter final : private TaskDone {
 
    private:
     static constexpr std::chrono::nanoseconds long_time = std::chrono::hours{24};
-    /// Each one's time slice if there are several.
+    /// The time slice of each Redlock if the thread drives several.
     static constexpr std::chrono::nanoseconds short_time = std::chrono::milliseconds{1};
 
     void on_task_done() noexcept override {

@@ -22,7 +22,6 @@
 #include "redlock/detail/lock/reporter.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
-#include "redlock/options.hpp"
 #include "redlock/result.hpp"
 #include "redlock/task.hpp"
 #include "redlock/token.hpp"
@@ -36,7 +35,7 @@ class Adoption {
         : scheduler_{scheduler}, rounds_{rounds}, extender_{extender}, reporter_{reporter} {}
 
     /// Succeeds if a quorum has the token. If no fencing tokens were handed over, it takes new ones, like an
-    /// acquire: the values in the counters may be another holder's.
+    /// acquire, because the values in the counters may be another holder's.
     Task<Result<LeasePtr>> adopt(LockSpecPtr spec, Token token, Fences fences, std::chrono::milliseconds ttl,
                                  Call* call = nullptr) {
         Slot slot = Slot::for_new_lock(scheduler_, call, std::nullopt);

@@ -32,10 +32,8 @@
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/backlog_shares.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
-#include "redlock/options.hpp"
 #include "redlock/result.hpp"
 #include "redlock/task.hpp"
-#include "redlock/token.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
@@ -100,8 +98,8 @@ class Algorithm {
 
     // ---- release -----------------------------------------------------------------------------------
 
-    /// Deletes our keys on all nodes [7] [14] [19], and waits for a quorum to confirm it. If it `is_brief`,
-    /// it waits only for node_timeout.
+    /// Deletes our keys on all nodes [7] [14] [19], and waits for a quorum to confirm that. If `is_brief` is
+    /// set, it waits for at most node_timeout.
     Task<Result<void>> release(LeasePtr lease, IfUnconnected if_unconnected, Call* call,
                                bool is_brief = false) {
         const TimePoint began = scheduler_.now();
@@ -152,8 +150,8 @@ class Algorithm {
         co_return result;
     }
 
-    /// Starts a release that nobody awaits. The caller must flush the engine's inbox. A blocking call's lease
-    /// needs no slot, so its release precedes whatever this thread sends next.
+    /// Starts a release that nobody awaits. The caller must flush the engine's inbox. If a blocking call
+    /// acquired the lease, the release needs no slot, so it precedes whatever this thread sends next.
     void release_in_background(const LeasePtr& lease) {
         Call* const call = lease->is_asynchronous ? scheduler_.detached_call() : nullptr;
         auto task = release(lease, IfUnconnected::send, call);
@@ -198,7 +196,7 @@ class Algorithm {
 
     // ---- helpers of acquire() ----------------------------------------------------------------------
 
-    /// If the holder is gone, the attempt must still have time for an arbiter and a commit.
+    /// Returns true if there is time for a probe, and then for an attempt with an arbiter and a commit.
     [[nodiscard]] bool may_probe(const Attempt& attempt, const AttemptTiming& timing) const {
         return !attempt.is_tie_break &&
                time_until(timing.latest, scheduler_.now()) > 4 * scheduler_.deadlines().longest_round_trip();
@@ -219,7 +217,7 @@ class Algorithm {
         co_return round;
     }
 
-    /// Sends a deferred round, unless the call is cancelled first.
+    /// Waits for connections, then rebuilds and sends a deferred round, unless the call is cancelled first.
     Task<Verdict> ask_when_connected(RoundPtr& round, const LockSpec& spec, const GrantPtr& grant,
                                      Attempt& attempt, AttemptTiming& timing, Call* call) {
         const auto rebuild = [&](Verdict waited) -> RoundPtr {
@@ -252,7 +250,7 @@ class Algorithm {
         return lease;
     }
 
-    /// Releases what `round` may have been granted, and waits for nothing.
+    /// Releases the keys that `round` may have set, without waiting for the votes.
     void undo(const LockSpec& spec, const GrantPtr& grant, const Round& round) {
         const auto undoing = rounds_.release<UndoRound>(spec, grant->token, grant);
         if (const auto [count, holder] = most_named_holder(round.ballots);
@@ -316,7 +314,7 @@ class Algorithm {
             REDLOCK_MARK("tie_break_gains_time",
                          has_passed(timing.latest, scheduler_.now()) && round_time(attempt) > known_time &&
                              !has_passed(began + round_time(attempt), scheduler_.now()));
-            // A round that was cut short says less than the previous one, so that failure stands.
+            // A round that was cut short tells us less than the previous one, so keep the previous failure.
             if (reason == errc::unreachable || is_over()) break;
             if (round->verdict == Verdict::success) {  // a quorum is free
                 failure.set_split(true);
@@ -328,7 +326,6 @@ class Algorithm {
         co_return failure;
     }
 
-    /// Returns why an attempt failed.
     [[nodiscard]] static errc reason_of(const Round& round, Verdict verdict) noexcept {
         if (verdict == Verdict::success) return errc::too_slow;
         return verdict == Verdict::cancelled ? errc::cancelled : round.tally.reason();
@@ -340,7 +337,7 @@ class Algorithm {
 
     // ---- helpers of release() ----------------------------------------------------------------------
 
-    /// Sends a cancelled release anyway. It takes a slot, so that thousands do not flood the nodes.
+    /// Sends a cancelled release anyway. It waits for a slot, so that thousands cannot flood the nodes.
     Task<> resend_release(LeasePtr lease) {
         Slot slot = Slot::for_release(scheduler_, scheduler_.detached_call());
         co_await slot;

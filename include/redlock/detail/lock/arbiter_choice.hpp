@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Which node the next attempt of a waiting call asks first. A call that tries once uses TieBreak.
+// Chooses the node that a waiting call's next attempt asks first. A call that tries once uses TieBreak.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// One attempt for any claim, and the calls that make just one.
+// Makes one attempt for any kind of lock, and runs the calls that try only once.
 #pragma once
 
 #include <chrono>
@@ -18,14 +18,14 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Thread-safe.
+/// Thread-safe, unless noted.
 template <class = Lazy>
 class Attempts {
    public:
     Attempts(Scheduler& scheduler, Algorithm<>& algorithm, Permits<>& permits)
         : scheduler_{scheduler}, algorithm_{algorithm}, permits_{permits} {}
 
-    /// Makes one attempt: for one of the claim's permits, or else for its resources.
+    /// Makes one attempt: for one of the spec's permits if it has any, and otherwise for its resources.
     [[nodiscard]] Task<Result<LeasePtr>> make(LockSpecPtr spec, const Attempt& attempt, AttemptTiming& timing,
                                               Call* call, RoundPtr& failed) {
         if (spec->permits != 0) return permits_.acquire(std::move(spec), attempt, timing, call, &failed);
@@ -48,9 +48,9 @@ class Attempts {
         co_return result;
     }
 
-    /// If the attempt has failed because connections were dead, replaces `result` by that of a new attempt
-    /// with a new token (R9). That waits for connections as a first one does. Each node may cost an attempt,
-    /// because a far one's reset comes later. Driver only.
+    /// If the attempt failed on lost connections, retries with a new token and replaces `result` (R9). A
+    /// retry waits for connections like a first attempt. There may be one retry per node, because a far
+    /// node's connection reset arrives later. Driver only.
     Task<> make_again(Result<LeasePtr>& result, LockSpecPtr spec, Attempt attempt, AttemptTiming& timing,
                       TimePoint connect_by, Call* call, RoundPtr& failed) {
         const auto is_worth_it = [&] {

@@ -21,7 +21,7 @@ struct Change {
     SuspendedPtr in_queue{};  ///< null unless it had to wait
 };
 
-/// One call to extend.
+/// The state of one extension or renewal.
 struct Extension {
     std::optional<std::chrono::milliseconds> requested_ttl;  ///< empty for a renewal
     TimePoint requested_at{};
@@ -43,8 +43,8 @@ enum class ChangeStart : std::uint8_t {
     over,      ///< the lease is not held any more
 };
 
-/// A node may run two concurrent extensions in either order, so neither could promise its ttl. The queue
-/// shares the lease's mutex, so that a change begins and ends together with its effect on the lease.
+/// A node may run two concurrent extensions in either order, so neither could promise its ttl. The queue uses
+/// the lease's mutex, so that a change begins and ends atomically with its effect on the lease.
 class ChangeQueue {
    public:
     explicit ChangeQueue(std::mutex& mutex) : mutex_{mutex} {}
@@ -64,14 +64,13 @@ class ChangeQueue {
         state_ = State::taken;
     }
 
-    /// If the caller `resumes_next`, it must then call next(). Otherwise queued changes wait until their
-    /// deadlines.
+    /// If `resumes_next` is set, the caller must call next(). If not, the queued changes time out.
     void leave(bool resumes_next) noexcept {
         REDLOCK_ASSERT(is_locked(mutex_) && is_taken());
         state_ = resumes_next ? State::offered : State::free;
     }
 
-    // ---- for the driver, without the mutex ---------------------------------------------------------
+    // ---- for the driver, which must not hold the mutex ---------------------------------------------
 
     void enqueue(const Change& change) { waiting_.push_back(change.in_queue); }
 

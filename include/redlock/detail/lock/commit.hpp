@@ -15,14 +15,14 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Returns true if a quorum has said yes, but `agreed` lacks its fencing tokens.
+/// Returns true if a quorum has said yes, but has not agreed on the fencing tokens.
 [[nodiscard]] inline bool needs_commit(Verdict verdict, const LockSpec& spec, const Fences& agreed) noexcept {
     return verdict == Verdict::success && spec.is_fenced() && agreed.empty();
 }
 
-/// Sets `fences` to the largest in `round`, and replaces that by a round that writes them to the other nodes.
-/// With `above` it takes the next larger ones: other clients may adopt the same token, so a number that one
-/// of them has received cannot be used again.
+/// Sets `fences` to the largest values in `round`, and replaces `round` by one that writes them to the other
+/// nodes. If `above` is set, it adds one to each value: other clients may adopt the same token, and a number
+/// that one of them has received must not be used again.
 template <class = Lazy>
 Task<Verdict> commit_largest(Scheduler& scheduler, const RoundFactory& rounds, const LockSpec& spec,
                              const Token& token, RoundPtr& round, Fences& fences, Call* call,

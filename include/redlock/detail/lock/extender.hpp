@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Extends a held lock, and decides what the nodes' votes mean for it. algorithm.hpp explains the brackets.
+// Extends a held lock, and applies the nodes' votes to it. algorithm.hpp explains the numbers in brackets.
 #pragma once
 
 #include <chrono>
@@ -19,14 +19,14 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Call it if `begin()` has said `busy`. Waits until the changes before this one have ended, and calls it
-/// again. They end within the validity, and so does this wait.
+/// Waits until the earlier changes have ended, and calls `begin()` again. Use it if `begin()` has returned
+/// `busy`. The earlier changes end within the validity, so this wait does too.
 template <class Begin>
 Task<ChangeStart> begin_in_order(Scheduler& scheduler, Lease& lease, Change& change, const Begin& begin) {
     // Only the driver may use the queue. The running change may have finished by then.
     co_await scheduler.next_turn(nullptr);
     if (const ChangeStart start = begin(); start != ChangeStart::busy) co_return start;
-    if (scheduler.nodes().connect_quorum() == Sent::connecting) {  // the one in progress is waiting for them
+    if (scheduler.nodes().connect_quorum() == Sent::connecting) {  // the running change awaits connections
         change.deadline = change.deadline + scheduler.options().connect_timeout;
     }
     change.in_queue = make_ref<Suspended>(change.deadline);
@@ -64,8 +64,7 @@ class Extender {
                                              IfUnknown if_unknown = IfUnknown::keep) {
         REDLOCK_ASSERT(scheduler_.is_driver() && round.decided);
         if (round.verdict == Verdict::success) {
-            // Only now may the will have a raised ceiling: until then an adopter may draw a smaller number
-            // (R62).
+            // The will gets a raised ceiling only now. Until now an adopter could get a lower number (R62).
             grant.ceiling.confirm(round.raise_to);
             grant.will.raise(round.raise_to);
             return {};
@@ -122,16 +121,16 @@ class Extender {
                 round->verdict == Verdict::timed_out && has_passed(extension.valid_until, round->deadline);
             lease->note_failure(std::make_shared<const Failure>(result.error()), was_cut_short);
         }
-        const bool is_moot = !ttl && lease->state() == LeaseState::released;  // a renewal beside the unlock
+        const bool is_moot = !ttl && lease->state() == LeaseState::released;  // unlocked during a renewal
         if (reporter_ && !is_moot)
             reporter_->on_extended(*lease, extension, result ? nullptr : &result.error(), scheduler_.now());
         report_if_lost(*lease);
         co_return result;
     }
 
-    /// Returns true if a quorum still has the lease. Unless `raise_to` is 0, it raises the ceiling to that
-    /// number, or to the one that is pending (R52). It queues like an extension, because one with the old
-    /// ceiling would be denied after it. Driver only.
+    /// Returns true if a quorum still has the lease. Unless `raise_to` is 0, it also raises the ceiling to
+    /// that number, or to the pending one (R52). It queues with the extensions, because the nodes would deny
+    /// an extension that carries the old ceiling after the raise. Driver only.
     Task<bool> confirm(LeasePtr lease, std::int64_t raise_to) {
         const Patience patience{rounds_.patience_for(*lease).ttl, /*uses_long_timeout=*/true};
         Change change{rounds_.end_of(scheduler_.now(), patience)};

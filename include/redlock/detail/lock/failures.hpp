@@ -6,7 +6,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -19,12 +18,11 @@
 #include "redlock/detail/protocol/errors.hpp"
 #include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
-#include "redlock/options.hpp"
 #include "redlock/result.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Names the first resources of a claim, and says how many more there are.
+/// Names the first resources of a spec, and says how many more there are.
 [[nodiscard]] inline std::string describe(const LockSpec& spec) {
     std::string names = in_quotes(spec.resources);
     if (spec.permits == 0) return names;
@@ -74,7 +72,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return failure;
 }
 
-/// Adds what to do if the nodes were too slow for the round, or too full.
+/// Adds advice to the failure if the nodes were too slow for the round, or out of memory.
 [[nodiscard]] inline Failure advised(Scheduler& scheduler, const Round& round, Failure failure) {
     std::string advice = scheduler.deadlines().advice_on(round);
     const auto is_full = [](const Ballot& ballot) { return has_code(ballot.text, "OOM"); };
@@ -85,8 +83,8 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return failure;
 }
 
-/// Reports an asynchronous call that was never sent; see AdmissionWindow. If the nodes answer the calls ahead
-/// of it, they are not to blame.
+/// Reports an asynchronous call that was never sent; see AdmissionWindow. If the nodes answer the earlier
+/// calls, the error is `too_slow` instead of `unreachable`.
 [[nodiscard]] inline Failure not_admitted(const LockSpec& spec, Verdict verdict, bool nodes_answer = false) {
     if (verdict == Verdict::cancelled) return Failure{errc::cancelled, describe(spec)};
     return Failure{nodes_answer ? errc::too_slow : errc::unreachable,
@@ -104,12 +102,10 @@ namespace redlock { inline namespace v0_6 { namespace detail {
                    joined({"the validity of ", describe(spec), " ended while the will was being written"})};
 }
 
-/// Reports a call on a lease that was already released.
 [[nodiscard]] inline Failure unlocked_before(const LockSpec& spec) {
     return Failure{errc::lost, joined({describe(spec), " was already unlocked"})};
 }
 
-/// Reports an extension or a release of a lease that was already lost.
 [[nodiscard]] inline Failure lost_before(const Lease& lease) {
     const std::string name = describe(*lease.spec);
     if (!lease.was_revoked()) return Failure{errc::lost, joined({"the validity of ", name, " had ended"})};

@@ -10,15 +10,14 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 #include "redlock/token.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Holds one number per resource, in the claim's order, or none without fencing. If an acquire takes several
-/// numbers per resource, this is the last.
+/// Holds one number per resource, in the spec's order, or none without fencing. If an acquire reserves
+/// several numbers for a resource, this holds the last one.
 using Fences = Numbers;
 
 /// The largest fencing token that this client has had. Thread-safe.
@@ -27,9 +26,8 @@ class HighestFence {
     explicit HighestFence(std::chrono::microseconds fence_ttl) noexcept
         : longest_lead_us_{fence_ttl.count() / 2} {}
 
-    /// Returns the value to propose for the last of `numbers` new numbers. It ignores a token that is far
-    /// ahead of the clock, because a counter with that value would expire before the clocks have passed it
-    /// (R72).
+    /// Returns the value to propose for the last of `numbers` new numbers. It ignores a token far ahead of
+    /// the clock, because a counter with that value would expire before the clocks have passed it (R72).
     [[nodiscard]] std::int64_t proposal(std::int64_t wall_us, std::int64_t numbers) const noexcept {
         const std::int64_t highest = highest_.load(std::memory_order_relaxed);
         const bool is_far_ahead = highest - longest_lead_us_ > std::max<std::int64_t>(wall_us, 0);
@@ -64,8 +62,7 @@ class HighestFence {
     return same;
 }
 
-/// Returns the value that a quorum gave for each resource. The result is empty if any resource has no such
-/// value.
+/// Returns the value that a quorum gave for each resource, or an empty list if any resource has none.
 [[nodiscard]] inline Fences agreed_fences(const Ballots& ballots, std::size_t count) {
     Fences agreed;
     for (std::size_t r = 0; r < count; ++r) {

@@ -20,8 +20,8 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// The largest fencing counter at which a node still accepts the token's extensions and restores (R52). It
 /// starts at the last fencing token that the acquire reserved. If a rival's failed attempt takes a node's
-/// counter above it, the holder *raises* it: it proposes a larger number, and every extension carries that
-/// number until a quorum has confirmed one. Nobody gets that number as a fencing token.
+/// counter higher, the holder *raises* the ceiling: it proposes a larger number, which every extension
+/// carries until a quorum has confirmed it. Nobody gets that number as a fencing token.
 ///
 /// Any thread may read it. Only the driver changes it.
 class Ceiling {
@@ -44,7 +44,7 @@ class Ceiling {
     /// Returns true if a node may have a raised number in its counter.
     [[nodiscard]] bool was_raised() const noexcept { return proposed_ != 0; }
 
-    /// A pending number stays, because some nodes may have it already.
+    /// Does nothing if a raise is pending, because some nodes may have the pending number already.
     void propose(std::int64_t number) noexcept {
         REDLOCK_ASSERT(number >= confirmed_);
         if (pending() == 0) proposed_ = number;
@@ -71,7 +71,7 @@ class ReaderCount {
         return count_.fetch_sub(1) == 1;
     }
 
-    /// These two return true if the reader has left.
+    /// The next two functions return true if the reader has left.
     [[nodiscard]] bool leave_unless_alone() noexcept { return add_if_above(1, -1); }
     [[nodiscard]] bool leave_if_alone() noexcept {
         int one = 1;
@@ -90,15 +90,13 @@ class ReaderCount {
 };
 
 /// What the nodes have granted to a token. A Lease is one holder's use of it: a grant has several leases if
-/// it is passed on (R38), or if readers join it (R48).
-///
-/// An attempt or an adoption creates the grant before it asks, so that the nodes can record their answers in
-/// the base class.
+/// it is passed on (R38), or if readers join it (R48). An attempt or an adoption creates the grant before it
+/// sends anything, so that each Node can record its answers in the base class.
 class Grant final : public KeyRecords {
    public:
     Grant(Token proof, std::size_t node_count) : KeyRecords{node_count}, token{std::move(proof)} {}
 
-    /// A quorum has said yes to `round`. Call it before the first lease exists.
+    /// Call it when a quorum has said yes to `round`, before the first lease exists.
     void on_granted(Round& round, Numbers fencing_tokens, std::chrono::nanoseconds duration) noexcept {
         round.forget_values();
         fences = std::move(fencing_tokens);
@@ -119,14 +117,14 @@ class Grant final : public KeyRecords {
     std::chrono::nanoseconds took{0};
     bool is_joinable = false;  ///< other readers of this process may join
 
-    /// Returns the time since the grant arrived, so that far nodes use up nothing of Options::pass_limit.
+    /// Counts from the arrival of the grant, so that latency does not use up Options::pass_limit.
     [[nodiscard]] std::chrono::nanoseconds age(TimePoint now) const { return now - granted_at - took; }
 
     // ---- any thread --------------------------------------------------------------------------------
 
     ReaderCount readers;  ///< counts the leases if the grant is joinable
     WillEntry will;
-    /// Set while a call of LeaseEvents::on_release_answered() is due.
+    /// Set while a release waits for its verdict. LeaseEvents::on_release_answered() follows.
     std::atomic<bool> is_release_unanswered{false};
 
     // ---- any thread reads, and only the driver writes ----------------------------------------------
@@ -154,7 +152,7 @@ class Grant final : public KeyRecords {
     RenewalGroup renewal;
 
    private:
-    // These two belong to revoke(). The flag publishes the reason.
+    // Only revoke() writes these members. Setting the flag publishes the reason to other threads.
     std::shared_ptr<const Failure> revocation_;
     std::atomic<bool> is_revoked_{false};
 };

@@ -36,7 +36,7 @@ enum class LeaseState : std::uint8_t { held, lost, released };
 /// Where a lease comes from: the nodes, or another holder in this process.
 enum class Origin : std::uint8_t { granted, passed_on, joined };
 
-/// What a share() makes of a lease.
+/// The spec and the fencing tokens that a lease has after share().
 struct AsReader final : Counted {
     explicit AsReader(const LockSpec& writer) {
         auto reader = make_ref<LockSpec>(writer);
@@ -88,14 +88,13 @@ class Lease : public RenewalState {
 
     // ---- any thread, unless a function says otherwise ----------------------------------------------
 
-    /// Returns this holder's fencing token for a resource.
     [[nodiscard]] std::uint64_t fencing_token(std::size_t resource) const noexcept {
         if (grant->fences.empty()) return 0;
         return static_cast<std::uint64_t>(share_ == Share::confirmed ? shared_->fences[resource]
                                                                      : grant->fences[resource] - passes_left);
     }
 
-    /// Returns the values in the counters before any raise. They change when a share() is confirmed.
+    /// Returns the fencing counters as they were before any raise. A confirmed share() changes them.
     [[nodiscard]] const Numbers& current_fences() const noexcept {
         return share_ == Share::confirmed ? shared_->fences : grant->fences;
     }
@@ -103,7 +102,7 @@ class Lease : public RenewalState {
     /// Returns the largest counter that the nodes may have for each resource (R52).
     [[nodiscard]] Numbers ceilings() const { return grant->ceiling.over(current_fences()); }
 
-    /// Returns the smallest and the largest of them, or zeros without fencing.
+    /// Returns the smallest and the largest ceiling, or zeros without fencing.
     [[nodiscard]] std::pair<std::int64_t, std::int64_t> ceiling_range() const noexcept {
         const Numbers& values = current_fences();
         if (values.empty()) return {};
@@ -112,7 +111,7 @@ class Lease : public RenewalState {
         return {std::max(*lowest, raised), std::max(*highest, raised)};
     }
 
-    /// Returns the claim with the modes that the nodes may have. They change when a share() begins.
+    /// Returns the spec with the modes that the nodes may have. The modes change when a share() begins.
     [[nodiscard]] const LockSpec& current_spec() const noexcept {
         return share_ != Share::none ? *shared_->spec : *spec;
     }
@@ -127,8 +126,7 @@ class Lease : public RenewalState {
         return valid_until_;
     }
 
-    /// Returns until when the keys must last, also for an extension in progress and for other readers. Driver
-    /// only.
+    /// Returns the end that the keys must reach, counting a running extension and other readers. Driver only.
     [[nodiscard]] TimePoint keys_needed_until() const {
         const std::lock_guard lock{mutex_};
         const TimePoint own = extending_to_.value_or(valid_until_);
@@ -179,7 +177,7 @@ class Lease : public RenewalState {
         return ChangeStart::begun;
     }
 
-    /// A quorum has confirmed the extension. Returns false if the lease has ended meanwhile. Driver only.
+    /// Applies an extension that a quorum has confirmed. Returns false if the lease has ended. Driver only.
     [[nodiscard]] bool confirm_extension(const Extension& extension, TimePoint now) {
         const std::lock_guard lock{mutex_};
         if (!is_valid(now)) return false;
@@ -191,8 +189,8 @@ class Lease : public RenewalState {
         return true;
     }
 
-    /// Takes the validity that another holder's renewal has won for the token (R48). It takes no more than a
-    /// renewal of its own would give.
+    /// Extends the validity after another holder has renewed the token (R48), but by no more than this
+    /// lease's own renewal would.
     void follow_renewal(TimePoint until, TimePoint now, const Options& options) {
         const std::lock_guard lock{mutex_};
         if (!is_valid(now) || extending_to_) return;
@@ -212,7 +210,7 @@ class Lease : public RenewalState {
         return ChangeStart::begun;
     }
 
-    /// See ChangeGuard. If memory ran out during a share(), nobody knows what the nodes have.
+    /// See ChangeGuard. If a share() ran out of memory, the nodes' state is unknown, so the grant is revoked.
     void end_change(bool resumes_next) noexcept {
         const std::lock_guard lock{mutex_};
         if (state_ == LeaseState::held && share_ == Share::pending) grant->revoke(nullptr);
@@ -220,7 +218,7 @@ class Lease : public RenewalState {
         changes_.leave(resumes_next);
     }
 
-    /// Call it during a change. Returns false if the lease has ended: an adopter may rely on the ceiling.
+    /// Call it during a change. Fails if the lease has ended, because an adopter may rely on the ceiling.
     [[nodiscard]] bool begin_raise(std::int64_t number, TimePoint now) {
         const std::lock_guard lock{mutex_};
         REDLOCK_ASSERT(changes_.is_taken());
@@ -244,7 +242,7 @@ class Lease : public RenewalState {
     [[nodiscard]] bool confirm_share(Numbers new_fences, TimePoint now) {
         const std::lock_guard lock{mutex_};
         if (!is_valid(now)) return false;
-        for (std::size_t i = 0; i < new_fences.size(); ++i) {  // what it has read keeps its fencing token
+        for (std::size_t i = 0; i < new_fences.size(); ++i) {  // a resource already read keeps its number
             if (spec->has_readers() && spec->modes[i] == '1') new_fences[i] = grant->fences[i];
         }
         shared_->fences = std::move(new_fences);
@@ -257,7 +255,7 @@ class Lease : public RenewalState {
         return !changes_.is_free();
     }
 
-    [[nodiscard]] ChangeQueue& changes() noexcept { return changes_; }
+    [[nodiscard]] ChangeQueue& changes() noexcept { return changes_; }  ///< driver only
 
     // ---- ending the lease --------------------------------------------------------------------------
 
@@ -271,8 +269,8 @@ class Lease : public RenewalState {
     void abandon(TimePoint now) { static_cast<void>(begin_release(now)); }
 
     /// Ends this lease and returns a new one, with the same keys, for another call in this process. Returns
-    /// null if the lease must be released instead. No extension that may still run on a node may change its
-    /// validity.
+    /// null if the lease must be released instead, for example if an extension that may still run on a node
+    /// could change the new lease's validity.
     [[nodiscard]] LeasePtr pass_on(const LockSpecPtr& next_spec, std::chrono::milliseconds asked_for,
                                    TimePoint now, const Options& options) {
         const std::lock_guard lock{mutex_};
@@ -282,7 +280,7 @@ class Lease : public RenewalState {
         if (!suits(time_until(valid_until_, now), asked_for, options)) return nullptr;
         auto passed =
             make_ref<Lease>(next_spec, grant, Origin::passed_on, now, valid_until_, passes_left - 1);
-        passed->held_mark_ = held_mark_;  // until it gets its own, so that the count does not dip
+        passed->held_mark_ = held_mark_;  // so that the count of held locks does not dip in between
         leave_held(LeaseState::released);
         return passed;
     }
@@ -298,7 +296,7 @@ class Lease : public RenewalState {
         return grant->readers.join() ? joined : nullptr;
     }
 
-    /// Ends the lease if it is valid and other readers use its token, and returns true then.
+    /// If the lease is valid and other readers use its token, ends the lease and returns true.
     [[nodiscard]] bool leave_to_others(TimePoint now) {
         const std::lock_guard lock{mutex_};
         if (!is_valid(now) || !grant->readers.leave_unless_alone()) return false;
@@ -306,7 +304,7 @@ class Lease : public RenewalState {
         return true;
     }
 
-    /// Returns false if other readers use the token. Otherwise none can join any more.
+    /// Returns false if other readers use the token. Otherwise it stops any more from joining.
     [[nodiscard]] bool take_token() {
         const std::lock_guard lock{mutex_};
         if (!has_token_ && state_ != LeaseState::released) has_token_ = grant->readers.leave_if_alone();
@@ -320,9 +318,9 @@ class Lease : public RenewalState {
         return !has_token_;
     }
 
-    /// Like begin_release(), but for a hand-over. Returns nothing if the lease must not be handed over: a
-    /// shortening extension may still be in flight, and would shorten the next holder's lease. Only a larger
-    /// fencing token in the counter prevents that.
+    /// Like begin_release(), but for a hand-over. Returns nothing if a share() is pending, or if a shortening
+    /// extension may still be in flight and there is no fencing. That extension would shorten the next
+    /// holder's lease, and only a larger fencing token in the counter prevents that.
     std::optional<LeaseState> begin_hand_over(TimePoint now) {
         const std::lock_guard lock{mutex_};
         if (current_state() == LeaseState::held && was_shortened_ && grant->fences.empty())
@@ -331,21 +329,21 @@ class Lease : public RenewalState {
         return end_holding(now);
     }
 
-    /// Returns false if the next holder must take new fencing tokens: an extension has shortened the lease,
-    /// or the counters may be above them.
+    /// Returns false if the next holder must take new fencing tokens, because an extension has shortened the
+    /// lease or a raise may have taken the counters above the old tokens.
     [[nodiscard]] bool hands_over_fences() const {
         const std::lock_guard lock{mutex_};
         return !was_shortened_ && !grant->ceiling.was_raised();
     }
 
-    /// Returns false once the lease has ended, and while a share() decides what the nodes have.
+    /// Returns false if the lease has ended, or while a share() is changing its keys.
     [[nodiscard]] bool may_restore(TimePoint now) const {
         const std::lock_guard lock{mutex_};
         return is_valid(now) && share_ != Share::pending;
     }
 
-    /// Returns true if the lease has expired or its grant is revoked, and marks it as lost then. The renewer
-    /// triggers lost() if it watches the lease.
+    /// If the lease has expired or its grant is revoked, marks it as lost and returns true. This does not
+    /// trigger lost(); the renewer does that if it watches the lease.
     bool expire_if_due(TimePoint now) {
         const std::lock_guard lock{mutex_};
         if (state_ == LeaseState::held && !is_valid(now)) leave_held(LeaseState::lost);
@@ -357,14 +355,14 @@ class Lease : public RenewalState {
         return is_revoked();
     }
 
-    /// Notes why an extension has failed. A round that the end of the validity cut short says less than an
-    /// earlier one.
+    /// Records why an extension failed. If the end of the validity cut the round short, an earlier failure
+    /// tells more and is kept.
     void note_failure(std::shared_ptr<const Failure> failure, bool was_cut_short = false) {
         const std::lock_guard lock{mutex_};
         if (!failure_ || !was_cut_short) failure_ = std::move(failure);
     }
 
-    /// Returns why the last extension has failed, or null if it has not.
+    /// Returns why the grant was revoked or the last extension failed, or null if neither has happened.
     [[nodiscard]] std::shared_ptr<const Failure> failure() const {
         const std::lock_guard lock{mutex_};
         return last_failure();
@@ -401,11 +399,11 @@ class Lease : public RenewalState {
     }
 
    private:
-    /// Publishes `shared_`, so that a forked child can read it without the mutex: first its claim, then its
-    /// fences.
+    /// Publishes `shared_`, so that a forked child can read it without the mutex. Its spec is readable from
+    /// `pending` on, and its fences from `confirmed` on.
     enum class Share : std::uint8_t { none, pending, confirmed };
 
-    // These functions need the mutex.
+    // The functions below require the mutex.
     [[nodiscard]] bool is_valid(TimePoint now) const {
         REDLOCK_ASSERT(is_locked(mutex_));
         return current_state() == LeaseState::held && !has_passed(valid_until_, now);
@@ -437,15 +435,14 @@ class Lease : public RenewalState {
         const std::chrono::nanoseconds to_limit = time_until(renewal->limit, when);
         const auto ttl = std::chrono::duration_cast<std::chrono::milliseconds>(
             std::min<std::chrono::nanoseconds>(renewal->ttl, to_limit));
-        // This is the smaller gain of the two clock readings.
+        // Of the gains by the two clock readings, this is the smaller one.
         const auto gained = ttl - drift_of(ttl, options) - (valid_until_ - when);
         if (gained < std::chrono::milliseconds{1}) return std::nullopt;
         return ttl;
     }
 
-    /// Returns true if an extension that began after `asked` has already given what this one asks for. So if
-    /// many threads extend at once, one round serves all that are waiting. An extension that would shorten
-    /// the lease is never served this way.
+    /// Returns true if an extension that began after `asked` has already given the requested validity. So one
+    /// round serves all threads that extend at once. It never serves a request to shorten the lease.
     [[nodiscard]] bool is_served(TimePoint asked, TimePoint least, TimePoint most) const {
         return confirmed_from_ && is_no_later(asked, *confirmed_from_) && is_no_later(least, valid_until_) &&
                is_no_later(valid_until_, most);
@@ -462,13 +459,13 @@ class Lease : public RenewalState {
         return before == LeaseState::held && is_over ? LeaseState::lost : before;
     }
 
-    mutable std::mutex mutex_;  ///< guards the rest; see Share for the exception
+    mutable std::mutex mutex_;  ///< guards the members below; see Share for the exception
     LeaseState state_ = LeaseState::held;
     TimePoint valid_until_;
     bool was_shortened_ = false;
     bool was_revoked_ = false;  ///< the grant was revoked while this lease was held
     bool is_loss_reported_ = false;
-    bool has_token_ = !grant->is_joinable;  ///< no other reader uses the token, or can join
+    bool has_token_ = !grant->is_joinable;  ///< no other reader uses the token, and none can join
     std::atomic<Share> share_{Share::none};
     Ref<AsReader> shared_;
     ChangeQueue changes_{mutex_};

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The calls that run upwards from the parts that acquire, extend and release leases.
+// Callbacks from the parts that acquire, extend and release leases to the layers above them.
 #pragma once
 
 #include "redlock/detail/base/time_point.hpp"
@@ -7,8 +7,8 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Locker passes these on to waiting/ and renewal/, and Client to its background thread. The
-/// caller holds no mutex. The defaults suit a client that has none of them.
+/// Locker forwards these events to waiting/ and renewal/, and Client to its background thread. The caller
+/// holds no mutex. The defaults do nothing, for a client without those parts.
 struct LeaseEvents {
     LeaseEvents() = default;
     LeaseEvents(const LeaseEvents&) = delete;
@@ -25,13 +25,12 @@ struct LeaseEvents {
     virtual void on_lease_cut_short(Lease& /*lease*/) {}
     /// The lease was handed over, or its release was submitted. Later requests follow that release.
     virtual void on_lease_ended(const Lease& /*lease*/) noexcept {}
-    /// The round of a release has ended. That may come before on_lease_ended(). It is null if it was
-    /// cancelled.
+    /// A release's round has ended, perhaps before on_lease_ended(). `release` is null if it was cancelled.
     virtual void on_release_answered(const Lease& /*lease*/, const Round* /*release*/) {}
 
     /// A waiter was passed this lease, but its call has ended with an exception.
     virtual void on_lease_unclaimed(const LeasePtr& /*lease*/) noexcept {}
-    /// A turn is needed at `when`, even if nobody calls. Replaces the previous request. Driver only.
+    /// Asks for a turn at `when`, even if no call runs then. Replaces the previous request. Driver only.
     virtual void request_turn_at(TimePoint /*when*/) noexcept {}
 };
 

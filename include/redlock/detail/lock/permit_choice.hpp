@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Which permits an attempt asks for, after its first choice was held.
+// Chooses which permits an attempt asks for, if its first choice was held.
 #pragma once
 
 #include <cstddef>
@@ -12,21 +12,21 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Knows nothing but the votes.
+/// Decides from the votes alone.
 class PermitChoice {
    public:
     struct Next {
         std::vector<std::size_t> permits;  ///< ask for one of these; if there is none, the attempt has failed
-        bool breaks_tie = false;           ///< if the vote on it is split, settle that instead of moving on
+        bool breaks_tie = false;           ///< if the vote is split, break the tie instead of moving on
     };
 
-    /// A call's last attempt cannot wait in the queue instead, so it goes on until it knows the answer.
+    /// A call's last attempt cannot fall back on the queue, so it goes on until it has a definite answer.
     PermitChoice(std::size_t permits, bool is_last_attempt)
         : is_last_attempt_{is_last_attempt}, taken_(permits) {}
 
     [[nodiscard]] bool may_go_on() const noexcept { return is_last_attempt_ || tries_ < tries_max; }
 
-    /// Call it when the round for `permit` has failed. Unless it `is_taken`, the vote was split.
+    /// Call it when the round for `permit` has failed. If `is_taken` is false, the vote was split.
     void note_failure(std::size_t permit, bool is_taken) {
         taken_[permit] = is_taken;
         if (is_last_attempt_ && !is_taken) split_.push_back(permit);
@@ -44,7 +44,7 @@ class PermitChoice {
     }
 
    private:
-    /// Limits the doubtful permits that an attempt tries, and all its tries unless it is the last.
+    /// Limits an attempt's tries for doubtful permits. Unless it is the last attempt, this limits all tries.
     static constexpr unsigned tries_max = 3;
 
     const bool is_last_attempt_;

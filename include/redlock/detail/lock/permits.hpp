@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Acquires one of several permits. Each permit is an ordinary exclusive lock, so only the choice is made here
-// (R51).
+// Acquires one of several permits. Each is an ordinary exclusive lock, so this file only chooses one (R51).
 #pragma once
 
 #include <algorithm>
@@ -23,7 +22,6 @@
 #include "redlock/detail/lock/permit_choice.hpp"
 #include "redlock/detail/lock/pools.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
-#include "redlock/detail/lock/tie_break.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/vacancies.hpp"
 #include "redlock/result.hpp"
@@ -31,7 +29,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Returns the claim for one permit of a pool.
+/// Returns the spec for one permit of a pool.
 [[nodiscard]] inline LockSpecPtr permit_spec(const LockSpecPtr& pool, std::size_t number) {
     auto spec = make_ref<LockSpec>(*pool);
     spec->resources.front() = permit_name(pool->resources.front(), number);
@@ -48,8 +46,7 @@ class Permits {
     Permits(Scheduler& scheduler, RoundFactory& rounds, Algorithm<>& algorithm, Pools& pools)
         : scheduler_{scheduler}, rounds_{rounds}, algorithm_{algorithm}, pools_{pools} {}
 
-    /// Makes one attempt, like Algorithm::acquire(). If the first permit is held, it asks which are free, and
-    /// tries those.
+    /// Like Algorithm::acquire(). If the first permit is held, it asks which are free, and tries those.
     Task<Result<LeasePtr>> acquire(LockSpecPtr pool, Attempt attempt, AttemptTiming& timing, Call* call,
                                    RoundPtr* failed_round = nullptr) {
         const Pools::Visit visit{pools_, *pool};
@@ -107,15 +104,15 @@ class Permits {
     }
 
    private:
-    /// Asks the nodes which permits are free. That costs them a command per permit, so all calls that need
-    /// the answer meanwhile share it.
+    /// A round that asks which permits are free. It costs each node one command per permit, so all calls that
+    /// need the answer meanwhile share one query.
     struct VacancyQuery final : Counted {
         RoundPtr round;
         std::chrono::milliseconds free_in{0};
         std::vector<SuspendedPtr> calls;
     };
 
-    /// Asks for a permit that Pools has chosen. It stays in use only if it is granted.
+    /// Asks for a permit that Pools has chosen, and gives it back to Pools unless it is granted.
     Task<Result<LeasePtr>> ask_for(const LockSpecPtr& pool, std::size_t permit, const Attempt& attempt,
                                    AttemptTiming& timing, Call* call, RoundPtr& failed) {
         std::optional<errc> reason = errc::unknown;  // stays if memory runs out
@@ -128,9 +125,8 @@ class Permits {
         co_return result;
     }
 
-    /// Chooses among the `free` permits, after the round for `last` has failed. Of the contenders that have
-    /// split it, the one with the first node asks for it again and the others do not, so two do not meet
-    /// twice.
+    /// Chooses among the `free` permits after the round for `last` has failed. If contenders split that vote,
+    /// only the one that got the first node asks for `last` again, so that they do not collide twice.
     [[nodiscard]] std::size_t choose_next(const LockSpec& pool, std::vector<std::size_t> free,
                                           std::size_t last, const Round& failed) {
         const double fraction = scheduler_.context().random_fraction();
@@ -148,7 +144,7 @@ class Permits {
         return scheduler_.nodes().pick_arbiter(pool.resources.front(), std::vector<bool>(scheduler_.size()));
     }
 
-    /// Returns the query that is in progress, or else a new one. It resumes `answered` when it ends.
+    /// Returns the running query, or starts a new one. The query resumes `answered` when it ends.
     [[nodiscard]] Ref<VacancyQuery> join_query(const LockSpecPtr& pool, Patience patience,
                                                const SuspendedPtr& answered) {
         REDLOCK_ASSERT(scheduler_.is_driver());
@@ -191,7 +187,7 @@ class Permits {
     RoundFactory& rounds_;
     Algorithm<>& algorithm_;
     Pools& pools_;
-    std::map<SpecName, Ref<VacancyQuery>, BySpecName> queries_;  ///< driver only: those in progress
+    std::map<SpecName, Ref<VacancyQuery>, BySpecName> queries_;  ///< the running queries; driver only
 };
 
 }}}  // namespace redlock::detail

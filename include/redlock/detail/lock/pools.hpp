@@ -26,7 +26,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// it is taken. That only guides the choice: the nodes decide. Thread-safe.
 class Pools {
    public:
-    /// Keeps what is known about a pool. Call choose() only meanwhile. For any other claim it does nothing.
+    /// Keeps a pool's entry alive; call choose() only during a visit. Does nothing if the spec is no pool.
     class Visit {
        public:
         Visit(Pools& pools, const LockSpec& spec) : pools_{pools}, spec_{spec} {
@@ -45,12 +45,11 @@ class Pools {
 
     struct Choice {
         std::size_t permit = 0;
-        bool is_blind = false;  ///< nothing suggests that it is free
+        bool is_blind = false;  ///< nothing suggests that the permit is free
     };
 
     /// Chooses a permit, and counts it as used until give_back(). It prefers the one that the nodes have
-    /// `named` as free, and then the one that this process released last. `fraction` (0 to 1) picks among
-    /// equals.
+    /// `named` as free, then the one that this process released last. `fraction` (0 to 1) breaks ties.
     [[nodiscard]] Choice choose(const LockSpec& spec, std::optional<std::size_t> named, double fraction) {
         const std::lock_guard lock{mutex_};
         Pool& pool = *find(spec);
@@ -83,14 +82,14 @@ class Pools {
         end_use(*permit.pool, permit.permit, false);
     }
 
-    /// No call of this process hurries to take this permit, until the nodes have said that it is free.
+    /// Marks the permit as taken, so that local calls avoid it until the nodes report it as free.
     void leave_to_pollers(const LockSpec& permit) noexcept {
         const std::lock_guard lock{mutex_};
         if (Pool* const pool = find(*permit.pool)) pool->set_taken(permit.permit, true);
     }
 
-    /// From now on exactly the permits of these head starts are left to rivals (R74). Once a release has
-    /// notified a rival, its permit also counts as taken.
+    /// Leaves the permits of the `given` head starts to rivals, and stops sparing all others (R74). If a
+    /// release has notified a rival, its permit also counts as taken.
     template <class HeadStarts>
     void spare(const LockSpec& spec, const HeadStarts& given) noexcept {
         if (spec.permits == 0) return;
@@ -112,7 +111,7 @@ class Pools {
         drop_if(permits, [&](std::size_t each) { return pool.permits[each].is_spared; });
     }
 
-    /// Takes the answers to a vacancies_command(). Without any, all permits count as not taken.
+    /// Records the answers to a vacancies_command(). If there are none, no permit counts as taken.
     void note_vacancies(const LockSpec& spec, const Ballots& ballots) noexcept {
         const std::lock_guard lock{mutex_};
         Pool* const pool = find(spec);
@@ -124,7 +123,6 @@ class Pools {
         }
     }
 
-    /// Returns how many permits seem free.
     [[nodiscard]] std::size_t free_count(const LockSpec& spec) const noexcept {
         if (spec.permits == 0) return 0;
         const std::lock_guard lock{mutex_};
@@ -136,7 +134,7 @@ class Pools {
     struct Permit {
         std::uint32_t users = 0;  ///< the calls that hold it or ask for it
         bool is_taken = false;    ///< as the nodes last said
-        bool is_spared = false;
+        bool is_spared = false;   ///< left to rivals; see spare()
 
         [[nodiscard]] bool seems_free() const noexcept { return users == 0 && !is_taken && !is_spared; }
         /// Lower is better.
@@ -205,8 +203,7 @@ class Pools {
         if (--entry->second.uses == 0) pools_.erase(entry);
     }
 
-    // The rest requires the mutex.
-
+    // The functions below require the mutex.
     [[nodiscard]] Pool* find(const LockSpec& spec) noexcept {
         REDLOCK_ASSERT(is_locked(mutex_));
         const auto entry = pools_.find(spec);
@@ -223,7 +220,7 @@ class Pools {
         if (pool.uses == 0) pools_.erase(entry);
     }
 
-    /// A hint outlasts its pool's entry. Pools may share one, which then costs them a round trip.
+    /// A hint outlives its pool's entry. If two pools hash to the same hint, that costs them a round trip.
     [[nodiscard]] std::size_t& hint_of(const LockSpec& spec) noexcept {
         return hints_[as_size(hash_of(spec.resources.front()) % hints_.size())];
     }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Remembers where this process's failed attempts keep a holder from putting its key back (R12).
+// Remembers the resources for which this process's failed attempts block a holder's restore (R12).
 #pragma once
 
 #include <atomic>
@@ -24,9 +24,8 @@ struct DeniedAttempt {
     std::optional<std::int64_t> holder;  ///< see Ballot::holder()
 };
 
-/// If a node lacks a holder's key, each failed attempt takes that key for a round trip. Enough pollers never
-/// leave it free. So a process that has done that twice to one holder probes before its next attempts.
-/// Thread-safe.
+/// If a node lacks a holder's key, each failed attempt occupies that key for a round trip, and many pollers
+/// never leave it free. So after doing that twice to one holder, a process probes first. Thread-safe.
 class ProbeCache {
    public:
     explicit ProbeCache(std::size_t capacity) : capacity_{capacity} {}
@@ -37,7 +36,7 @@ class ProbeCache {
         return digest;
     }
 
-    /// A node has deleted the key of a denied attempt.
+    /// Call it when a node has deleted the key of a denied attempt.
     void note(const DeniedAttempt& attempt) noexcept try {
         const std::lock_guard lock{mutex_};
         if (entries_.size() == capacity_) entries_.clear();
@@ -81,7 +80,7 @@ struct UndoRound final : Round {
     using Round::Round;
 
     DeniedAttempt attempt;
-    ProbeCache* cache = nullptr;  ///< null once it has been told
+    ProbeCache* cache = nullptr;  ///< null once the attempt is noted there
 
     void on_vote(Vote vote, bool /*is_connected*/) override {
         if (cache != nullptr && vote == Vote::granted) std::exchange(cache, nullptr)->note(attempt);

@@ -27,7 +27,7 @@ struct Margin {
     std::stop_source source{};
 };
 
-/// The renewer's mutex guards it. The Timer says when the lease needs attention.
+/// Guarded by the renewer's mutex. The Timer says when the renewer must next look at the lease.
 struct RenewalState : Timer {
     std::optional<TimePoint> renew_at;        ///< empty if a renewal would gain nothing
     std::chrono::nanoseconds retry_pause{0};  ///< 0 unless the last renewal failed
@@ -47,7 +47,7 @@ struct RenewalGroup {
 
 /// What the repairer knows about one token. Driver only.
 struct RepairState {
-    std::chrono::nanoseconds pause{0};  ///< after the last repair, if that was incomplete
+    std::chrono::nanoseconds pause{0};  ///< the wait after an incomplete repair, otherwise 0
     bool is_running = false;
     bool is_confirmed = true;  ///< a quorum has granted or extended the lease since the last repair
 };

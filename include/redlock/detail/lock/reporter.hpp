@@ -7,7 +7,6 @@
 #include <chrono>
 #include <exception>
 #include <optional>
-#include <vector>
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/lazy.hpp"
@@ -26,7 +25,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Exists only if there is an observer. Thread-safe. If memory runs out, an event counts as missed.
+/// Exists only with an observer. Thread-safe, unless noted. If memory runs out, an event counts as missed.
 class Reporter {
    public:
     using Acquired = Result<LeasePtr>;
@@ -42,7 +41,11 @@ class Reporter {
         const TimePoint began = context_.now();
         try {
             Acquired result = co_await task;
-            result ? on_acquired(**result, way, began) : on_not_acquired(spec, &result.error(), began);
+            if (result) {
+                on_acquired(**result, way, began);
+            } else {
+                on_not_acquired(spec, &result.error(), began);
+            }
             co_return result;
         } catch (...) {
             on_not_acquired(spec, nullptr, began);
@@ -143,7 +146,7 @@ class Reporter {
     }
 
    private:
-    /// A validity may have ended a moment before its event.
+    /// Never returns less than zero, although the validity may have ended just before the event.
     [[nodiscard]] static std::chrono::microseconds left_in_us(std::chrono::nanoseconds left) noexcept {
         return in_us(std::max(left, std::chrono::nanoseconds{0}));
     }

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Builds the round for each step of the algorithm: its command, deadline and options. Also creates tokens,
-// and defines the parameters of an attempt.
+// Builds the round for each step of the algorithm: its command, deadline and options. Also creates tokens.
 #pragma once
 
 #include <algorithm>
@@ -14,20 +13,19 @@
 #include <utility>
 
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/sha1.hpp"
+#include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/lock/fences.hpp"
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/lock/lease_events.hpp"
+#include "redlock/detail/nodes/context.hpp"
+#include "redlock/detail/nodes/deadlines.hpp"
 #include "redlock/detail/nodes/patience.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/command.hpp"
 #include "redlock/detail/protocol/counter_ttl.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
-
-#include "redlock/detail/base/ref.hpp"
-#include "redlock/detail/base/time_point.hpp"
-#include "redlock/detail/nodes/context.hpp"
-#include "redlock/detail/nodes/deadlines.hpp"
 #include "redlock/detail/protocol/reader_commands.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
@@ -48,17 +46,15 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return joined({owner.substr(0, head), "~", middle, "~", owner.substr(owner.size() - tail)});
 }
 
-/// What an attempt asks for.
 struct Attempt {
     std::chrono::milliseconds ttl;
-    /// This node is asked first, and then the others, unless it denies.
+    /// This node is asked first. Unless it denies, the others are asked next.
     std::optional<std::size_t> arbiter{};
-    /// How many fencing tokens to reserve: one for the holder, and one for each time the lease may be passed
-    /// on.
+    /// One fencing token for the holder, plus one for each time that the lease may be passed on.
     std::int64_t tokens_to_reserve = 1;
     bool is_last = false;  ///< no attempt follows, so this one resolves a split vote itself
-    bool is_tie_break =
-        false;  ///< it follows a split vote, and uses a script so that a denial names the holder
+    /// The attempt follows a split vote. It uses a script, so that a denial names the holder.
+    bool is_tie_break = false;
     std::int64_t since_us = never_waited;  ///< only writers that have waited longer keep a reader out
     std::optional<std::size_t> permit{};   ///< the permit to ask for first
     bool uses_long_timeout = false;        ///< see Patience
@@ -73,18 +69,17 @@ struct AttemptTiming {
     std::chrono::nanoseconds took{0};
 };
 
-/// Builds the round for each step of the algorithm. Thread-safe.
+/// Thread-safe, unless noted.
 class RoundFactory {
    public:
     RoundFactory(const Context& context, const Deadlines& deadlines, LeaseEvents& events)
         : context_{context}, deadlines_{deadlines}, events_{events} {}
 
-    /// Returns the latest end of a round.
     [[nodiscard]] TimePoint end_of(TimePoint started, Patience patience) const {
         return started + deadlines_.limit(patience);
     }
 
-    /// A lease that was extended beyond the ttl of its acquire has more patience.
+    /// Takes the ttl of the acquire, or the remaining validity if an extension has made that longer.
     [[nodiscard]] Patience patience_for(const Lease& lease) const {
         const auto left = time_until(lease.valid_until(), context_.now());
         return {std::max(lease.grant->summary->ttl, std::chrono::floor<std::chrono::milliseconds>(left))};
@@ -99,8 +94,7 @@ class RoundFactory {
         return round;
     }
 
-    /// Returns a new token. Each attempt needs its own, so that a late release cannot free a later attempt's
-    /// keys.
+    /// Each attempt needs a token of its own, so that a late release cannot free a later attempt's keys.
     [[nodiscard]] Token fresh_token() const {
         std::array<unsigned char, Token::byte_count> bytes{};  // [6]
         context_.transport().random(bytes);
@@ -149,7 +143,7 @@ class RoundFactory {
     }
 
     /// Writes the largest fencing values back to the nodes that granted smaller ones. The round is part of
-    /// the attempt, and shares its limit.
+    /// the attempt, and shares its time limit.
     [[nodiscard]] RoundPtr commit(const LockSpec& spec, const Token& token, const Round& granted,
                                   const Fences& fences, bool above = false) const {
         const auto build = spec.has_readers() ? reader_commit_command : commit_command;
@@ -189,8 +183,8 @@ class RoundFactory {
         return round;
     }
 
-    /// Removes what a failed attempt was granted. Waiters for permits are in the queue of every node, so a
-    /// notice would make them wake each other over a permit that a bare quorum holds.
+    /// Removes the keys of a failed attempt. For a permit it sends no notice: the waiters are in the queue of
+    /// every node, so they would keep waking each other over a permit that a bare quorum holds.
     template <class AnyRound = Round>
     [[nodiscard]] Ref<AnyRound> release(const LockSpec& spec, const Token& token,
                                         Ref<KeyRecords> keys) const {
@@ -200,7 +194,7 @@ class RoundFactory {
         return round;
     }
 
-    /// If the lease must still last, the nodes keep it for that long (R49).
+    /// If `at_least` has not passed yet, the nodes keep the keys until it has (R49).
     [[nodiscard]] RoundPtr release(const Lease& lease) const {
         const LockSpec& spec = lease.current_spec();
         std::chrono::milliseconds rest{0};
@@ -224,7 +218,7 @@ class RoundFactory {
         return round;
     }
 
-    /// Lets `token` read beside a reader, with its ceiling and until its validity ends.
+    /// Adds `token` as another reader, with the ceiling and the validity of `lease`.
     [[nodiscard]] RoundPtr copy(const Lease& lease, const Token& token) const {
         RoundPtr round = hold_round(Command::Kind::restore, lease, token, ttl_for(lease.valid_until()));
         round->if_unconnected = IfUnconnected::extend_deadline;
@@ -232,7 +226,7 @@ class RoundFactory {
         return round;
     }
 
-    /// Asks whether the nodes still have the lease. It gains no time, except on a node that has missed an
+    /// Asks whether the nodes still have the lease. It extends the keys only on a node that has missed an
     /// extension. Driver only.
     [[nodiscard]] Ref<ExtensionRound> confirm(const Lease& lease) const {
         return extension_round(lease, ttl_for(lease.keys_needed_until()), false);
@@ -246,7 +240,6 @@ class RoundFactory {
         return patient_round(build(spec, token, counter_ttl(), proposals), {ttl});
     }
 
-    /// Builds the first extension of an adopted token.
     [[nodiscard]] RoundPtr extend_adopted(const LockSpec& spec, const GrantPtr& grant,
                                           std::chrono::milliseconds ttl, const Fences& fences) const {
         const auto build = spec.has_readers() ? reader_hold_command : hold_command;
@@ -322,7 +315,7 @@ class RoundFactory {
         round.key_lifetime = ttl + round.summary->drift;
     }
 
-    /// A node that is back must get the lease's keys within a renewal's time, however long it was down (R22).
+    /// However long a node was down, it must get the keys within one renewal period of coming back (R22).
     static void reconnect_in_time(Round& round, std::chrono::milliseconds ttl) noexcept {
         round.reconnect_within = std::max(ttl / 4, std::chrono::milliseconds{100});
     }

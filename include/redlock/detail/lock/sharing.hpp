@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// What only readers do with a lease: a writer becomes one, and one hands over a token that others still use.
+// Turns a writer's lease into a reader's, and hands over a reader's lease whose token others still use.
 #pragma once
 
 #include <cstddef>
 #include <memory>
 #include <optional>
-#include <string>
 #include <utility>
 
 #include "redlock/detail/base/lazy.hpp"
@@ -40,9 +39,9 @@ class Sharing {
           events_{events},
           reporter_{reporter} {}
 
-    /// Turns the lease into a reader's, with new fencing tokens. If a quorum does not confirm that, the lease
-    /// is lost: the old tokens may be too low, and other readers may be in (R46). If no quorum can be asked,
-    /// nothing is sent.
+    /// Turns the lease into a reader's, with new fencing tokens. If no quorum confirms that, the lease is
+    /// lost, because the old tokens may be too low and other readers may have entered (R46). If no quorum can
+    /// be asked, nothing is sent.
     Task<Result<void>> share(LeasePtr lease, Call* call) {
         const LockSpec& spec = *lease->spec;
         if (spec.pool)
@@ -61,7 +60,7 @@ class Sharing {
         if (start == ChangeStart::busy) start = co_await begin_in_order(scheduler_, *lease, change, begin);
         if (start != ChangeStart::begun) co_return extender_.unsent(start, *lease);
 
-        // A cancelled round would cost the lease, so from here on the call runs to its end.
+        // Cancelling a round would lose the lease, so from here on the call cannot be cancelled.
         const ChangeGuard guard{scheduler_, *lease};
         const auto as_reader = make_ref<AsReader>(spec);
         std::optional<Result<void>> unsent = co_await prepare(lease, change.deadline);
@@ -94,8 +93,8 @@ class Sharing {
         co_return Result<void>{};
     }
 
-    /// Hands over a lease whose token other readers use. The adopter would release that token under them, so
-    /// it gets a new one (R48). If no quorum confirms that, this returns nothing.
+    /// Hands over a lease whose token other readers use. The adopter gets a new token, because it would
+    /// release the old one while they still hold it (R48). Returns nothing if no quorum confirms the new one.
     Task<std::optional<Token>> hand_over(LeasePtr lease) {
         if (!lease->is_valid_at(scheduler_.now())) {
             static_cast<void>(co_await algorithm_.release(lease, IfUnconnected::send, nullptr));
@@ -105,8 +104,7 @@ class Sharing {
         const RoundPtr round = rounds_.copy(*lease, own);
         const Verdict copied = co_await scheduler_.verdict_of(round, nullptr);
         bool is_copied = copied == Verdict::success;
-        // A copy must not bring back a lock that was lost, and a no to it may mean that a writer has the
-        // lock.
+        // A copy must not revive a lost lock, and a denied copy may mean that a writer has the lock.
         if (is_copied || round->tally.denied() > 0) {
             const RoundPtr check = rounds_.confirm(*lease);
             co_await scheduler_.verdict_of(check, nullptr);
@@ -131,14 +129,13 @@ class Sharing {
     }
 
    private:
-    /// Makes sure that a quorum can be asked, because a share that only some nodes run costs the lease.
-    /// Returns the result of the call if it must not be sent.
-    ///
-    /// If some nodes are out or lack the keys, one more fault may leave too few. So a quorum of the others
-    /// must first confirm the lease, by `deadline`. That also completes a pending raise.
+    /// Checks that a quorum can be asked, because the lease is lost if too few nodes run the share. If the
+    /// share must not be sent, returns the result of the call. If some nodes cannot vote or lack the keys,
+    /// one more fault may leave too few, so a quorum of the others must first confirm the lease, by
+    /// `deadline`. That also completes a pending raise.
     Task<std::optional<Result<void>>> prepare(LeasePtr lease, TimePoint deadline) {
         const TimePoint began = scheduler_.now();
-        // The second read finds the end of a connection behind its unread replies (R57).
+        // Read twice, because a lost connection shows only after its unread replies (R57).
         for (int read = 0; read < 2; ++read) co_await scheduler_.after_io();
         if (lease->current_spec().only_reads()) co_return Result<void>{};
         co_await scheduler_.connections_until(began + scheduler_.options().connect_timeout, nullptr);
@@ -160,8 +157,8 @@ class Sharing {
                                        scheduler_.nodes().reports(round->ballots)}};
     }
 
-    /// Connects to the nodes, and votes for each that is down, hung or in quarantine. Only a node itself can
-    /// say no.
+    /// Connects to the nodes, and enters a failure as the vote of each one that is down, hung or in
+    /// quarantine. It never enters a no, which only the node itself can give.
     void exclude_non_voters(Round& round) {
         for (std::size_t i = 0; i < scheduler_.size(); ++i) {
             scheduler_.nodes()[i].ensure_connected();

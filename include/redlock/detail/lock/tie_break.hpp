@@ -8,14 +8,13 @@
 #include <optional>
 #include <vector>
 
-#include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
+#include "redlock/detail/protocol/reply.hpp"
 #include "redlock/result.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Returns the pause for a tie-break that has taken `elapsed` so far. The pause grows with that time, so a
-/// long node_timeout costs few probes.
+/// The pause grows with the time that the tie-break has taken, so a long node_timeout costs few probes.
 [[nodiscard]] inline std::chrono::nanoseconds tie_break_pause(std::chrono::nanoseconds elapsed,
                                                               double fraction) {
     constexpr std::chrono::nanoseconds least = std::chrono::microseconds{50};
@@ -23,8 +22,8 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return least + std::chrono::nanoseconds{static_cast<std::int64_t>(share)};
 }
 
-/// Chooses the next round from the votes of the last one. All contenders rank the nodes alike. The one that
-/// gets the first node, the arbiter, asks the others; the rest only probe, so that they take no vote from it.
+/// Chooses the next round from the last votes. All contenders rank the nodes alike. The one that gets the
+/// first node, the arbiter, asks the other nodes. Its rivals only probe, so that they take no vote from it.
 class TieBreak {
    public:
     enum class Step : std::uint8_t {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the library needs of a will. <redlock/will.hpp> implements it, so other programs compile only this.
+// The interface to a will. <redlock/will.hpp> implements it, so programs without a will compile only this.
 #pragma once
 
 #include <cstdint>
@@ -26,19 +26,18 @@ class WillWriter : public Counted {
     /// Says where a lock is listed, or is 0. Only the writer reads and changes it.
     using SlotId = std::uint32_t;
 
-    /// Lists all resources or none. Does nothing if the lock has a place.
+    /// Lists all resources or none. Does nothing if the lock already has a slot ID.
     [[nodiscard]] virtual Refusal add(SlotId& id, const LockSpec& spec, const Token& token,
                                       std::span<const std::int64_t> fences) noexcept = 0;
     virtual void raise(const SlotId& id, std::int64_t ceiling) noexcept = 0;
     virtual void erase(SlotId& id) noexcept = 0;
-    /// Returns when the file has all changes so far. Call it after add(), outside the engine and with no
-    /// mutex.
+    /// Blocks until the file has all changes. Call it after add(), outside the engine, holding no mutex.
     virtual void save() noexcept = 0;
-    /// In a forked child: lets go of the file lock, and leaves the file to the parent.
+    /// For a forked child: gives up its reference to the file lock, and leaves the file to the parent.
     virtual void abandon() noexcept = 0;
 };
 
-/// A token's entry in a will, if it has one. It goes with the lease when that is passed on (R62).
+/// A token's entry in a will, if it has one. If the lease is passed on, the entry goes with it (R62).
 class WillEntry {
    public:
     WillEntry() = default;
@@ -46,7 +45,7 @@ class WillEntry {
     WillEntry& operator=(const WillEntry&) = delete;
     ~WillEntry() { erase(); }
 
-    /// Call it before the lease is shared. Any thread may call the other functions.
+    /// Call it before other threads can see the lease. Any thread may call the other functions.
     [[nodiscard]] WillWriter::Refusal write(const Ref<WillWriter>& will, const LockSpec& spec,
                                             const Token& token,
                                             std::span<const std::int64_t> fences) noexcept {
@@ -77,7 +76,7 @@ class Will {
     Will& operator=(const Will&) = delete;
     virtual ~Will() = default;
 
-    /// Creates the file of one Redlock. `digest` is that of its list of nodes.
+    /// Creates the file of one Redlock. `digest` identifies the Redlock's list of nodes.
     [[nodiscard]] virtual detail::Ref<detail::WillWriter> open(const detail::Context& context,
                                                                std::string_view digest) const = 0;
     [[nodiscard]] virtual std::shared_ptr<const Will> for_shard(std::string_view name) const = 0;

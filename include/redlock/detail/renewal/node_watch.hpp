@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Notices between two renewals that a node has forgotten, and starts the repairs (R64).
+// Notices between two renewals that a node has lost keys, and starts the repairs (R64).
 #pragma once
 
 #include <chrono>
@@ -24,8 +24,7 @@
 namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Asks each node, once per Options::watch_interval, whether it still has its *canary*: the renewed lease
-/// whose keys it has had for the longest time. A younger key could hide that the node was flushed. Driver
-/// only, unless noted.
+/// whose keys it has had longest. A younger key could hide a flush. Driver only, unless noted.
 template <class = Lazy>
 class NodeWatch {
    public:
@@ -53,12 +52,12 @@ class NodeWatch {
         }
     }
 
-    /// Call it when a node is suspected or reachable again. Only the leases that it may lack send anything.
+    /// Call it when a node is suspected or reachable again. Only leases that it may lack are repaired.
     void on_node_back(std::size_t i) noexcept try {
         if (!states_[i].has_repair_planned && renewer_.renews_any())
             scheduler_.start_background_task(repair_all(i));
     } catch (const std::bad_alloc&) {
-        states_[i].has_answered = false;  // so that its next answer leads here again
+        states_[i].has_answered = false;  // so that the node's next answer calls this again
     }
 
    private:
@@ -68,9 +67,9 @@ class NodeWatch {
         std::optional<TimePoint> asked_at;
         RoundPtr question;  ///< the last one
         bool is_asking = false;
-        bool has_answered = true;  ///< the last question, in time
+        bool has_answered = true;  ///< the node answered the last question in time
         bool has_repair_planned = false;
-        std::uint64_t suspicions = 0;  ///< at the start of the last repairs
+        std::uint64_t suspicions = 0;  ///< DataEpoch::suspicions() when the last repairs began
         RepairDelay delay;
         FlapDamper damper;
     };
@@ -79,14 +78,14 @@ class NodeWatch {
         return scheduler_.options().watch_interval;
     }
 
-    /// Returns true if the node should have had its canary ever since that was chosen.
+    /// Returns true if the node should have had its canary's keys ever since the canary was chosen.
     [[nodiscard]] bool has_kept_canary(std::size_t i) const {
         const CanaryState& state = states_[i];
         return state.canary->grant->acks.since(i) == state.since &&
                scheduler_.nodes()[i].data_epoch.covers(state.since);
     }
 
-    /// If the node has no lease, any one serves to find out whether it answers.
+    /// If the node has confirmed no lease, any lease will do to find out whether the node answers.
     void choose_canary(std::size_t i, const std::vector<LeasePtr>& leases) {
         CanaryState& state = states_[i];
         const DataEpoch& data_epoch = scheduler_.nodes()[i].data_epoch;
@@ -100,9 +99,9 @@ class NodeWatch {
         }
     }
 
-    /// Returns until when the node needs no question. The canary's grant or extension serves as one. A node
-    /// that does not answer is asked twice as often, because the time until the next restart counts from its
-    /// return.
+    /// Returns until when the node need not be asked. A grant or an extension of the canary counts as an
+    /// answer. A node that does not answer is asked twice as often, because the safe interval before the next
+    /// restart starts as soon as this node is back.
     [[nodiscard]] std::optional<TimePoint> served_until(std::size_t i) const {
         const CanaryState& state = states_[i];
         const bool is_well = state.has_answered && scheduler_.nodes()[i].is_up;
@@ -129,7 +128,7 @@ class NodeWatch {
         const bool was_settled = canary->may_restore(now);
         const bool was_connected = node.is_up;
         Vote vote = Vote::timeout;
-        // The end of an idle connection shows only now, so the question may need a second try.
+        // A lost idle connection shows only when it is used, so the question may need a second try.
         for (bool was_up = true; was_up && !owes_answer(i);) {
             was_up = node.is_up;
             state.question = question_for(i, *canary);
@@ -137,7 +136,7 @@ class NodeWatch {
             vote = state.question->ballots[i].vote;
             if (node.is_up) break;
         }
-        // A server takes no keys until its sentinels have identified it, so they must be asked (R58).
+        // A server gets no keys until its sentinels have identified it, so they must be asked (R58).
         const bool had_answered =
             std::exchange(state.has_answered, is_answer(vote) && node.eligibility.is_identified());
         if (!state.has_answered) {
@@ -145,18 +144,18 @@ class NodeWatch {
             renewer_.watch_nodes_by(now + interval() / 2);
             co_return;
         }
-        // A release or a share() beside the question explains a no.
+        // A no does not mean lost data if a release or a share() ran at the same time.
         const bool is_unchanged =
             was_settled && &spec == &canary->current_spec() && canary->may_restore(scheduler_.now());
         const bool has_forgotten = vote != Vote::granted && is_unchanged && node.data_epoch.covers(since);
         if (has_forgotten) node.data_epoch.suspect();
         const bool is_back = state.damper.on_answer(!had_answered && was_connected, now);
-        // Behind a proxy, it may have restarted from a snapshot that has only the older keys.
+        // Without a run ID (behind a proxy), an unnoticed restart from a snapshot may have lost newer keys.
         if (is_back && node.eligibility.server() == 0) node.data_epoch.suspect();
         if (has_forgotten || is_back) on_node_back(i);
     }
 
-    /// Questions must not pile up for a node that hangs.
+    /// Returns true if the last question is still open. Questions must not pile up for a node that hangs.
     [[nodiscard]] bool owes_answer(std::size_t i) const {
         const Node& node = scheduler_.nodes()[i];
         const RoundPtr& last = states_[i].question;

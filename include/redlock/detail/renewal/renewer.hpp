@@ -13,7 +13,6 @@
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/lazy.hpp"
-#include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/base/timers.hpp"
@@ -27,8 +26,8 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// The calls that run upwards from the renewer. Locker passes them on to the repairer and the watch, and
-/// Client to its background thread. The caller holds no mutex.
+/// Callbacks from the renewer. Locker forwards them to the repairer and the watch, and Client to its
+/// background thread. The caller holds no mutex.
 struct RenewerEvents {
     virtual void on_repair_due(const LeasePtr& lease) = 0;
     virtual void on_watch_due(TimePoint now) = 0;
@@ -41,8 +40,8 @@ struct RenewerEvents {
     ~RenewerEvents() = default;
 };
 
-/// Keeps the time for all leases. It also tells the repairer and the watch when they are due. Thread-safe.
-/// The mutex is not held during I/O, callbacks or events.
+/// Keeps the timers of all leases, and tells the repairer and the watch when they are due. Thread-safe. The
+/// mutex is not held during I/O, users' callbacks or RenewerEvents.
 template <class = Lazy>
 class Renewer {
    public:
@@ -55,8 +54,7 @@ class Renewer {
         if (add(lease)) events_.on_due_changed();
     }
 
-    /// Like watch(), but the caller must see that run_due() runs in time. Returns false if the lease is
-    /// already watched.
+    /// Like watch(), but the caller must make run_due() run in time. Returns false if already watched.
     bool add(const LeasePtr& lease) {
         const std::lock_guard lock{mutex_};
         return insert(lease);
@@ -101,7 +99,7 @@ class Renewer {
         wake(lock);
     }
 
-    /// Replaces the time of the token's next repair. Only a token that is renewed has one.
+    /// Sets the time of the token's next repair. Does nothing unless the token is being renewed.
     void repair_at(Grant& grant, TimePoint when) {
         Lock lock{mutex_};
         if (grant.renewal.renewed.empty()) return;
@@ -123,10 +121,9 @@ class Renewer {
         remove(lease);
     }
 
-    /// Attends to the leases that are due, and returns when to call it again. It takes only a batch of them,
-    /// so that the caller can read replies in between.
-    ///
-    /// If it renews a lease, it also renews those that are almost due, so that one write carries them all.
+    /// Handles the leases that are due, and returns when to call it again. It handles only one batch, so that
+    /// the caller can read replies in between. If it renews a lease, it also renews those that are almost
+    /// due, so that one write carries them all.
     std::optional<TimePoint> run_due() {
         Lock lock{mutex_};
         if (const TimePoint now = scheduler_.now(); has_come(watch_at_, now)) {
@@ -209,7 +206,7 @@ class Renewer {
         list_of(*lease).push_back(*lease);
         if (repairs_token(*lease)) {
             // Under contention, a lock is often granted by a bare quorum. Its keys must reach the other nodes
-            // before the first renewal (R12). A lock that is released sooner than this sends nothing.
+            // before the first renewal (R12). A lock that is released within `wait` needs no repair.
             const auto wait = std::min<std::chrono::nanoseconds>(scheduler_.deadlines().round_time(),
                                                                  lease->renewal->ttl / 16);
             lease->grant->renewal.repair_at = lease->grant->granted_at + wait;
@@ -231,7 +228,7 @@ class Renewer {
 
     // ---- what happens when a lease is due ----------------------------------------------------------
 
-    /// Does the most urgent thing. Returns true if that was a renewal.
+    /// Does the lease's most urgent work. Returns true if that was a renewal.
     bool attend(const LeasePtr& lease, TimePoint now, Lock& lock) {
         if (!lease->is_valid_at(now)) {
             report_end(lease, now, lock);
@@ -245,7 +242,7 @@ class Renewer {
             renew(lease, now, lock);
             return true;
         } else if (lease->renewal && lease->grant->renewal.is_renewing) {
-            reschedule(*lease);  // on_renewed() brings it back
+            reschedule(*lease);  // on_renewed() plans the next renewal
         } else {
             plan_renewal(*lease, now);
         }
@@ -285,14 +282,13 @@ class Renewer {
     /// The ttl is chosen when the renewal runs, because the holder may extend the lease first.
     void renew(const LeasePtr& lease, TimePoint now, Lock& lock);
 
-    /// One holder's renewal serves all holders of the token (R48). If only that holder has ended, another one
-    /// renews.
+    /// One holder's renewal serves all holders of the token (R48). If that holder's lease has ended but the
+    /// token is not revoked, another holder renews.
     void on_renewed(Lease& lease, TimePoint started) noexcept {
         const TimePoint now = scheduler_.now();
         const std::shared_ptr<const Failure> failure = lease.failure();
         const bool has_result = lease.is_valid_at(now) || lease.was_revoked();
-        // The same burst would overrun that node at each renewal, so the next ones come at random, earlier
-        // times.
+        // If a burst has overrun a node, the next one would too, so plan renewals at random, earlier times.
         const bool spreads = scheduler_.is_driver() && scheduler_.nodes().is_any_overrun();
         const double earlier = spreads ? scheduler_.context().random_fraction() / 2 : 0;
         Lock lock{mutex_};
@@ -306,16 +302,23 @@ class Renewer {
             }
             if (each != &lease) {
                 note_lateness(*each, started);
-                failure ? each->note_failure(failure)
-                        : each->follow_renewal(lease.valid_until(), now, scheduler_.options());
+                if (failure) {
+                    each->note_failure(failure);
+                } else {
+                    each->follow_renewal(lease.valid_until(), now, scheduler_.options());
+                }
                 if (reporter_) reporter_->on_extended(*each, {std::nullopt, started}, failure.get(), now);
             }
             each->retry_pause = failure ? std::clamp<std::chrono::nanoseconds>(2 * each->retry_pause,
                                                                                first_retry_pause, longest_ttl)
                                         : std::chrono::nanoseconds{0};
-            // A holder near its renew_limit has won too little for the others, who stay due.
+            // If the holder was near its renew_limit, it gained too little for the others, so they stay due.
             const bool is_served = each == &lease || failure || each->remaining(now) > due_validity(*each);
-            is_served ? plan_renewal(*each, now, earlier) : reschedule(*each);
+            if (is_served) {
+                plan_renewal(*each, now, earlier);
+            } else {
+                reschedule(*each);
+            }
         }
         --tasks_;
         wake(lock);
@@ -348,8 +351,7 @@ class Renewer {
         return lease.renewal->limit + -(drift_of(lease.renewal->ttl, scheduler_.options()) + margin.time);
     }
 
-    /// A renewal is due once a third of its validity is used up. `earlier` is the part of the pause to leave
-    /// out.
+    /// A renewal is due after a third of the validity. `earlier` is the fraction of the pause to skip.
     void plan_renewal(Lease& lease, TimePoint from, double earlier = 0) {
         lease.renew_at.reset();
         const std::chrono::nanoseconds left = lease.remaining(from);
@@ -363,7 +365,7 @@ class Renewer {
         reschedule(lease);
     }
 
-    /// Returns the longest pause, which leaves a few more tries before each margin.
+    /// Returns the longest pause before a retry. It leaves time for a few more tries before each margin.
     [[nodiscard]] std::chrono::nanoseconds pause_after_failure(const Lease& lease, TimePoint from) const {
         std::chrono::nanoseconds pause = lease.retry_pause;
         if (pause.count() == 0) return longest_ttl;
@@ -373,9 +375,8 @@ class Renewer {
         return pause;
     }
 
-    /// Returns true if the lease's renewal is due within 10 ms, and within a 512th of the validity that it
-    /// has left. Leases that are renewed together stay together, so a batch must not grow beyond a small part
-    /// of the backlog.
+    /// Returns true if the renewal is due within 10 ms, and within 1/512 of the remaining validity. Leases
+    /// that are renewed together stay together, so a batch is limited to a small part of the backlog.
     [[nodiscard]] bool is_almost_due(const Lease& lease, TimePoint now) const {
         if (tasks_ >= BacklogShares{scheduler_.options().backlog}.early_renewals()) return false;
         const auto early_max =
@@ -401,7 +402,7 @@ class Renewer {
     mutable std::mutex mutex_;
     Timers<Lease> leases_;
     std::size_t tasks_ = 0;
-    std::size_t tokens_ = 0;  ///< those that are renewed
+    std::size_t tokens_ = 0;  ///< counts the tokens that are being renewed
     std::optional<TimePoint> watch_at_;
 };
 

@@ -10,11 +10,11 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Each process of a fleet sees the same restart, so repairs wait for a random part of a delay. It doubles
-/// while the node *flaps*: while it is suspected again soon after its repairs were due.
+/// Every process of a fleet sees the same restart, so repairs wait for a random fraction of a delay. The
+/// delay doubles if the node *flaps*, which means that it is suspected again soon after its repairs were due.
 class RepairDelay {
    public:
-    /// `is_suspected`: the node was suspected since the last repairs began.
+    /// `is_suspected` is true if the node was suspected since the last repairs began.
     [[nodiscard]] std::chrono::nanoseconds next(bool is_suspected, TimePoint now) noexcept {
         const bool was_calm = !flaps_until_ || has_passed(*flaps_until_, now);
         if (was_calm) delay_ = shortest;
@@ -34,12 +34,12 @@ class RepairDelay {
     std::optional<TimePoint> flaps_until_;
 };
 
-/// A node *returns* if it answers again on the same connection. A *flaky* one does that all the time, and
-/// would start all repairs again and again. So its returns are put off, for a gap that doubles until it is
-/// steady. They stay apart from RepairDelay, because a few errors must not delay the repairs after a restart.
+/// A flaky node keeps failing and recovering on one connection, and each recovery would start all repairs.
+/// This class spaces them out, by a gap that doubles until the node is steady. It is separate from
+/// RepairDelay, because a few errors must not delay the repairs after a restart.
 class FlapDamper {
    public:
-    /// Call it for each answer. Returns true if it is time to act on the returns so far.
+    /// Call it for each answer; `is_return` marks a recovery. Returns true if the repairs should start now.
     [[nodiscard]] bool on_answer(bool is_return, TimePoint now) noexcept {
         const bool was_steady = !last_ || has_passed(*last_ + steady_time, now);
         if (is_return) {
@@ -55,7 +55,7 @@ class FlapDamper {
 
    private:
     static constexpr std::chrono::nanoseconds shortest_gap = std::chrono::seconds{2};
-    /// So many answers in a row do not come by chance.
+    /// A flaky node is unlikely to answer for this long without a failure.
     static constexpr std::chrono::nanoseconds steady_time = std::chrono::seconds{20};
 
     std::optional<TimePoint> last_;

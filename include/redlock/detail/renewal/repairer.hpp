@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Gets a held lock's keys back onto the nodes that lack them (R12, R52, R65).
+// Restores a held lock's keys on the nodes that lack them (R12, R52, R65).
 #pragma once
 
 #include <algorithm>
@@ -12,7 +12,6 @@
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/lazy.hpp"
-#include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/scope_exit.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
@@ -27,7 +26,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// What kept a restore from succeeding.
+/// Says what blocked a restore, if anything: a counter or a rival's key.
 struct RestoreResult {
     explicit RestoreResult(const Ballots& ballots = {}) noexcept {
         for (const Ballot& ballot : ballots) {
@@ -38,7 +37,7 @@ struct RestoreResult {
         }
     }
 
-    /// Returns true if another attempt than `before` has the key, whose ttl would have run down otherwise.
+    /// Returns true if the rival's key is not the one seen `before`, whose PTTL would have gone down.
     [[nodiscard]] bool has_new_rival(const RestoreResult& before) const noexcept {
         return !before.rival_ms || (rival_ms >= before.rival_ms && rival_ms >= 0);
     }
@@ -47,17 +46,16 @@ struct RestoreResult {
     std::optional<std::int64_t> rival_ms;  ///< the PTTL of a key that a rival has
 };
 
-/// A node lacks the keys if it has restarted, hung for a ttl, or voted for a rival. Without them there, the
-/// lock would end with the next node that fails. So a lease needs *repair* until each reachable node has
-/// confirmed its keys since that node was last suspected.
-/// The state of a repair is in Grant::repair, and its timer in Grant::renewal. Driver only, unless noted.
+/// A node lacks the keys if it has restarted, hung for a ttl, or voted for a rival. The lock might then be
+/// lost when the next node fails. So a lease needs *repair* until each reachable node has confirmed its keys
+/// since that node was last suspected. The state of a repair is in Grant::repair, and its timer in
+/// Grant::renewal. Driver only, unless noted.
 template <class = Lazy>
 class Repairer {
    public:
     Repairer(Scheduler& scheduler, RoundFactory& rounds, Extender<>& extender, Renewer<>& renewer)
         : scheduler_{scheduler}, rounds_{rounds}, extender_{extender}, renewer_{renewer} {}
 
-    /// Call it when a quorum has confirmed the lease.
     void on_confirmed(const LeasePtr& lease) noexcept {
         lease->grant->repair.is_confirmed = true;
         start(lease);
@@ -99,8 +97,8 @@ class Repairer {
         end(*lease);
     }
 
-    /// Asks for another repair if this one was incomplete. The pause doubles until the renewals come sooner.
-    /// A node without a connection needs none, because its login starts one.
+    /// Schedules another repair if this one was incomplete. The pause doubles up to half the ttl; by then the
+    /// renewals come sooner. A disconnected node needs no retry, because its next login starts a repair.
     void end(Lease& lease) noexcept {
         RepairState& state = lease.grant->repair;
         state.is_running = state.is_confirmed = false;
@@ -116,7 +114,7 @@ class Repairer {
         renewer_.repair_at(*lease.grant, scheduler_.now() + state.pause);
     }
 
-    /// Puts the keys back until no node has an obstacle that may pass. A raise overcomes a counter. A rival's
+    /// Repeats the restore while it is blocked. If a counter is too high, it raises the ceiling. A rival's
     /// attempt ends within a round time; a key that stays longer is left to the next repair.
     Task<> repair(LeasePtr lease) {
         lease->grant->repair.is_running = true;
@@ -135,8 +133,8 @@ class Repairer {
         }
     }
 
-    /// Lets a quorum confirm the lease unless one just has, raises the ceiling if `known` calls for it, and
-    /// puts the keys back. Returns no obstacle if it is of no use to go on.
+    /// Has a quorum confirm the lease unless one just has, raises the ceiling if `known` reports a counter,
+    /// and restores the keys. Returns an empty result if there is no point in trying again.
     Task<RestoreResult> repair_once(LeasePtr lease, RestoreResult known, TimePoint began) {
         Slot slot = Slot::for_lease(scheduler_, scheduler_.detached_call(), Lane::repairs,
                                     lease->valid_until(), *lease->spec);
@@ -174,9 +172,9 @@ class Repairer {
                count_nodes([&](std::size_t i) { return has_keys(lease, i); }) >= quorum_of(scheduler_.size());
     }
 
-    /// Returns the number to raise the ceiling to, or 0 if the counters have no room. A rival's next attempt
-    /// proposes its wall clock in microseconds, so the margin must last until the restore. It grows with
-    /// each try, and stays small because the counters are then that far ahead of the clocks.
+    /// Returns the new ceiling, or 0 if the counters have no room. A rival's next attempt proposes its wall
+    /// clock in microseconds, so the margin must cover the time until the restore. The margin grows with each
+    /// try, but stays small because it puts the counters that far ahead of the clocks.
     [[nodiscard]] std::int64_t raise_above(const Lease& lease, std::int64_t counter,
                                            std::chrono::nanoseconds elapsed) const {
         const Ceiling& ceiling = lease.grant->ceiling;
@@ -190,7 +188,7 @@ class Repairer {
         return largest < room - margin.count() ? largest + margin.count() : 0;
     }
 
-    /// The pause is random, so that it falls out of step with a rival that polls.
+    /// The pause is random, so that the retries do not stay in step with a rival that polls.
     [[nodiscard]] std::chrono::nanoseconds pause_after(std::chrono::nanoseconds waited) const {
         const double jitter = 1 + scheduler_.context().random_fraction();
         return std::chrono::duration_cast<std::chrono::nanoseconds>(jitter *
@@ -201,7 +199,6 @@ class Repairer {
         return scheduler_.nodes()[i].data_epoch.covers(lease.grant->acks.since(i));
     }
 
-    /// Returns true if the node would confirm an extension.
     [[nodiscard]] bool would_confirm(const Lease& lease, std::size_t i) const {
         const std::int64_t drawn = lease.grant->acks.drawn(i);
         REDLOCK_MARK("ahead_for_one_resource", has_keys(lease, i) && drawn > lease.ceiling_range().first &&
@@ -218,15 +215,15 @@ class Repairer {
         const std::chrono::milliseconds interval = scheduler_.options().watch_interval;
         for (std::size_t i = 0; i < scheduler_.size(); ++i) {
             if (scheduler_.nodes()[i].is_up || !misses_keys(lease, i)) continue;
-            // The watch limits the reconnect delay likewise, but it begins only an interval after the grant.
+            // The watch also limits the reconnect delay, but it starts only one interval after the grant.
             if (lease.renewal && interval.count() > 0)
                 scheduler_.transport().shorten_backoff(i, interval / 2);
             scheduler_.nodes()[i].ensure_connected();
         }
     }
 
-    /// Returns true if the node is to get a restore. One that is down or hung gets nothing. But a new lease
-    /// gives a connect its chance, because its own acquire may have ended the last connection.
+    /// A node that is down or hung gets no restore. But a lease that was never extended waits for a node that
+    /// is connecting, because its own acquire may have ended the previous connection.
     [[nodiscard]] bool gets_restore(const Lease& lease, std::size_t i) const {
         if (!misses_keys(lease, i)) return false;
         const Node& node = scheduler_.nodes()[i];
@@ -248,7 +245,8 @@ class Repairer {
     RoundFactory& rounds_;
     Extender<>& extender_;
     Renewer<>& renewer_;
-    /// The node under repair has twice the quorum's work, so a quick quorum is then no reason to send more.
+    /// Set if restores queue at the node under repair. That node has twice the work of the others, so a quick
+    /// confirmation must not widen the window then.
     bool do_restores_queue_ = false;
 };
 
