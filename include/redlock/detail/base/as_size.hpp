@@ -9,7 +9,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// The number must fit. Outside a template, g++ would call the cast useless if both types are the same.
+/// The number must fit. This is a template, or g++ would warn of a useless cast if both types are the same.
 template <class Size = std::size_t, std::unsigned_integral Number>
 [[nodiscard]] constexpr Size as_size(Number number) noexcept {
     return static_cast<Size>(number);

@@ -3,8 +3,8 @@
 // assert that its schedule gets there. The project's tests, simulators and fuzzers define REDLOCK_ASSERTIONS.
 // In every other build, neither macro even compiles its condition.
 //
-// A condition has no side effects, and no data member exists only for it. An invariant holds whatever users
-// and nodes do: their mistakes get an error.
+// A condition must have no side effects, and no data member may exist only for a condition. An invariant must
+// hold whatever users and nodes do: their mistakes get an error, not a failed assertion.
 #pragma once
 
 #include "redlock/version.hpp"
@@ -39,7 +39,7 @@ inline void (*on_mark)(const char* name) = nullptr;
     std::abort();
 }
 
-/// Returns true if any thread holds the mutex. POSIX lets its owner try it, which std::mutex does not.
+/// Returns true if any thread holds the mutex. POSIX allows its owner a trylock, but std::mutex does not.
 [[nodiscard]] inline bool is_locked(std::mutex& mutex) noexcept {
     if (::pthread_mutex_trylock(mutex.native_handle()) != 0) return true;
     mutex.unlock();

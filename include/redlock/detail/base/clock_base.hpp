@@ -40,8 +40,8 @@ class ClockOf final : public ClockBase {
     [[nodiscard]] std::int64_t wall_us() const override { return clock_.wall_us(); }
     [[nodiscard]] bool is_real_time() const noexcept override { return std::derived_from<C, LeaseClock>; }
 
-    /// If the clock has a time point of its own, the readings are the most and the least time since its zero.
-    /// A clock that rounds up shows that in `point - point`.
+    /// If the clock has its own type of time point, the two readings are the upper and the lower bound of the
+    /// time since its zero. If the clock rounds up, `point - point` shows by how much.
     [[nodiscard]] static TimePoint from_own(const OwnPoint& point) {
         if constexpr (has_our_points) {
             return point;

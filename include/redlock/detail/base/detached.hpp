@@ -19,7 +19,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// joiner that ended before. So the last joiner knows that no other thread is in our code. Thread-safe.
 class DetachedThreads {
    public:
-    /// Takes the thread, unless it throws.
+    /// Takes ownership of the thread. If add() throws, the caller keeps it.
     void add(std::thread& thread) {
         const std::lock_guard lock{mutex_};
         std::list<Running> added(1);

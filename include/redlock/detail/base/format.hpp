@@ -91,7 +91,6 @@ class Part {
     return text;
 }
 
-/// One decoded UTF-8 character.
 struct Character {
     char32_t code = 0;
     std::size_t size = 1;  ///< in bytes

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The type of an option that holds a std::function. A copy of an empty one must be empty.
 //
-// With libstdc++ it has to be a Member: g++ 12 needs that, and a library that g++ 12 compiled must fit a
-// program from another compiler. But std::function would wrap that derived class like any other callable.
+// With libstdc++ the type has to be a Member: g++ 12 needs that, and a library that g++ 12 compiled must work
+// with a program from another compiler. But std::function would wrap a Member like any other callable.
 #pragma once
 
 #include <chrono>
@@ -56,8 +56,9 @@ class std::function<redlock::detail::Member<Function>> : public redlock::detail:
 
 #else
 
-// A template over std::function<Signature> would deduce the wrong signature from that specialization, and
-// programs for these releases may rely on it. So we specialize the test that they use. They no longer change.
+// A template over std::function<Signature> would deduce the wrong signature from the specialization above,
+// and programs for libstdc++ before 16 may rely on that deduction. So we specialize the internal test for
+// emptiness instead, which no longer changes in those versions.
 namespace redlock { inline namespace v0_6 { namespace detail {
 template <class Function>
 using FunctionMember = Member<Function>;

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Searches, removals and a sort over a whole range, as plain loops.
 //
-// Without optimization, g++ emits 10 to 40 functions for each use of a standard algorithm, and one for a
-// loop.
+// Without optimization, g++ emits 10 to 40 functions per use of a standard algorithm, but one for a loop.
 #pragma once
 
 #include <cstddef>

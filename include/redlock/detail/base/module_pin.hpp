@@ -3,7 +3,7 @@
 #pragma once
 
 #include <pthread.h>
-// musl unloads no library, and macOS none that has thread-local variables.
+// musl never unloads a library, and macOS never unloads one that has thread-local variables.
 #if (defined(__GLIBC__) || defined(__FreeBSD__)) && defined(__PIC__) && !defined(__PIE__)
 #define REDLOCK_PINS_MODULES
 #include <dlfcn.h>
@@ -19,7 +19,6 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// The shared library that has this code.
 struct ThisModule {
     /// Is null if there is nothing to pin: in the main program, and once the library is being unloaded.
     std::atomic<const char*> name{nullptr};
@@ -29,8 +28,8 @@ struct ThisModule {
 };
 [[gnu::visibility("hidden")]] inline ThisModule this_module;
 
-/// One reference to this shared library, or none. Taking and dropping it waits for the dynamic loader, so do
-/// neither in the engine or with a mutex.
+/// One reference to this shared library, or none. Taking or dropping a reference waits for the dynamic
+/// loader, so do neither in the engine or while holding a mutex.
 class ModulePin {
    public:
     ModulePin() = default;
@@ -40,7 +39,7 @@ class ModulePin {
         std::swap(close_, other.close_);
         return *this;
     }
-    /// Another reference must exist, because this returns into the library.
+    /// Another reference must exist, because dlclose() returns into this library's code.
     ~ModulePin() {
         if (handle_ != nullptr) std::bit_cast<int (*)(void*)>(close_)(handle_);
     }
@@ -55,7 +54,7 @@ class ModulePin {
 
     [[nodiscard]] explicit operator bool() const noexcept { return handle_ != nullptr; }
 
-    /// Lets the C library drop the reference when this thread has left our code. If that fails, it stays.
+    /// Lets libc drop the reference once this thread has left our code. On failure the reference is kept.
     [[gnu::visibility("hidden")]] void drop_at_thread_exit() noexcept {
         static const ExitKey key{close_};
         void* const handle = std::exchange(handle_, nullptr);

@@ -72,7 +72,7 @@ class Spinner {
     std::atomic<Clock::duration> busy_until_{Clock::duration{0}};
 };
 
-/// Lets a thread wait briefly for the next of some event. The owner's mutex guards it.
+/// Lets a thread wait briefly for the next occurrence of an event. The owner's mutex guards it.
 class NextEvent {
    public:
     void signal() noexcept {

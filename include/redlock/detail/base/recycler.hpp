@@ -44,8 +44,8 @@ class Recycler {
         free_kept();
     }
 
-    // These two are not inlined, because a coroutine may change threads between two calls, and a compiler may
-    // keep the address of a thread-local variable.
+    // allocate() and free() are not inlined, because a coroutine may change threads between two calls, and a
+    // compiler may cache the address of a thread-local variable.
 
     [[nodiscard, gnu::noinline]] static void* allocate(std::size_t size) {
         if (size > block_bytes_max) return ::operator new(size);
@@ -72,8 +72,7 @@ class Recycler {
         Block* next;
     };
 
-    /// The lists hold blocks of 8, 24, 40 … bytes, which are the sizes that glibc's malloc serves without
-    /// waste.
+    /// The lists hold blocks of 8, 24, 40 … bytes, the sizes that glibc's malloc serves without waste.
     [[nodiscard]] static constexpr std::size_t list_of(std::size_t size) noexcept { return (size + 7) / 16; }
     [[nodiscard]] static constexpr std::size_t bytes_of(std::size_t list) noexcept { return 16 * list + 8; }
 

@@ -21,7 +21,6 @@ class Counted : public Recycled {
 
     void add_reference() const noexcept { references_.fetch_add(1, std::memory_order_relaxed); }
 
-    /// Dropping the last reference destroys the object.
     [[gnu::noinline]] void drop_reference() const noexcept {
         // No other thread can add a reference if this is the only one, so that case needs no atomic write.
         const bool is_only = references_.load(std::memory_order_acquire) == 1;
@@ -48,7 +47,10 @@ class AnyRef {
     AnyRef(const AnyRef& other) noexcept : AnyRef{other.object_} {}
     AnyRef(AnyRef&& other) noexcept : object_{std::exchange(other.object_, nullptr)} {}
     // NOLINTNEXTLINE(bugprone-unhandled-self-assignment): it copies first
-    AnyRef& operator=(const AnyRef& other) noexcept { return *this = AnyRef{other}; }
+    AnyRef& operator=(const AnyRef& other) noexcept {
+        *this = AnyRef{other};
+        return *this;
+    }
     AnyRef& operator=(AnyRef&& other) noexcept {
         AnyRef{std::move(other)}.swap(*this);
         return *this;
@@ -65,7 +67,7 @@ class AnyRef {
         if (object != nullptr) object->add_reference();
     }
 
-    // NOLINTNEXTLINE(*-const-cast): Ref<const T> adds it again
+    // NOLINTNEXTLINE(*-const-cast): Ref<const T> restores the const
     [[nodiscard]] Counted* object() const noexcept { return const_cast<Counted*>(object_); }
     void swap(AnyRef& other) noexcept { std::swap(object_, other.object_); }
 

@@ -27,11 +27,12 @@ class Ring {
         slots_[slot_of(size_++)] = std::move(element);
     }
 
-    /// These two remove an element and return it. The ring must not be empty.
     T pop_front() noexcept {
         REDLOCK_ASSERT(!empty());
         --size_;
-        return std::move(slots_[std::exchange(first_, slot_of(1))]);
+        T& oldest = slots_[first_];
+        first_ = slot_of(1);
+        return std::move(oldest);
     }
     T pop_back() noexcept {
         REDLOCK_ASSERT(!empty());

@@ -8,7 +8,6 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Calls a function when it is destroyed.
 template <class Function>
 class ScopeExit {
    public:

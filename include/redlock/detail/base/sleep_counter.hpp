@@ -10,8 +10,8 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// On resume, the system sets its wall clock forward. So each step forward counts as sleep. A step back is
-/// cancelled, or it would prolong every delay and hide the next sleep. Thread-safe; never blocks.
+/// On resume, the system sets its wall clock forward, so each forward step counts as sleep. A backward step
+/// is cancelled out, or it would prolong every delay and hide the next sleep. Thread-safe; never blocks.
 class [[gnu::visibility("default")]] SleepCounter {
    public:
     struct Readings {
@@ -22,8 +22,7 @@ class [[gnu::visibility("default")]] SleepCounter {
     /// The arguments read the monotonic clock and the wall clock.
     template <class Monotonic, class Wall>
     [[nodiscard]] Readings read(Monotonic monotonic, Wall wall) noexcept {
-        // Load these before reading the clocks. Values that are newer than the clocks would count a step
-        // twice.
+        // Load these before reading the clocks, because newer values would count a step twice.
         std::int64_t lead = lead_.load();
         const std::int64_t cancelled = cancelled_.load();
 
@@ -42,7 +41,7 @@ class [[gnu::visibility("default")]] SleepCounter {
     }
 
    private:
-    /// A coarse wall clock falls behind and catches up with each tick. That is no step.
+    /// A coarse wall clock falls behind and catches up with each tick. That does not count as a step.
     static constexpr std::int64_t jitter = 20'000'000;
 
     static std::int64_t raise(std::atomic<std::int64_t> & value, std::int64_t to) noexcept {
@@ -53,7 +52,7 @@ class [[gnu::visibility("default")]] SleepCounter {
     }
 
     // Both are in nanoseconds, and only grow.
-    std::atomic<std::int64_t> lead_{0};       ///< of the wall clock over the monotonic one, plus `cancelled_`
+    std::atomic<std::int64_t> lead_{0};       ///< wall clock minus monotonic clock, plus `cancelled_`
     std::atomic<std::int64_t> cancelled_{0};  ///< the sum of the steps back
 };
 

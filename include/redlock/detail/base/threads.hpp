@@ -12,8 +12,7 @@
 namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Blocks signals for its lifetime. Threads started meanwhile inherit the mask, so the application's handlers
-/// run only on the application's threads. A thread still receives the signals that it causes itself, such as
-/// faults.
+/// run only on its own threads. A thread still receives the signals that it causes itself, such as faults.
 class SignalsBlocked {
    public:
     SignalsBlocked() noexcept {
@@ -31,7 +30,7 @@ class SignalsBlocked {
     sigset_t before_{};
 };
 
-/// Starts a thread. Throws std::system_error if the system cannot create one.
+/// Throws std::system_error if the system cannot create a thread.
 [[nodiscard]] inline std::thread start_thread(std::function<void()> work) {
     const SignalsBlocked blocked;
     return std::thread{std::move(work)};

@@ -65,7 +65,6 @@ class Timers {
         push(0, std::move(entry));
     }
 
-    /// Does nothing if the entry is not scheduled.
     void remove(Entry& entry) {
         if (!has(entry)) return;
         for (std::size_t h = heaps_.size(); h-- > 0;) remove(h, entry);
@@ -117,11 +116,12 @@ class Timers {
         };
         for (; at > 0 && is_before(item.deadline, heap[(at - 1) / 2].deadline, h); at = (at - 1) / 2)
             fill_gap(heap[(at - 1) / 2]);
-        for (std::size_t child = 2 * at + 1; child < heap.size(); at = child, child = 2 * at + 1) {
+        for (std::size_t child = 2 * at + 1; child < heap.size(); child = 2 * at + 1) {
             if (child + 1 < heap.size() && is_before(heap[child + 1].deadline, heap[child].deadline, h))
                 ++child;
             if (!is_before(heap[child].deadline, item.deadline, h)) break;
             fill_gap(heap[child]);
+            at = child;
         }
         fill_gap(item);
     }

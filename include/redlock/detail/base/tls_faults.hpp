@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The texts of TLS faults. check() looks up the wording of a remedy by them.
+// The texts of TLS faults. check() uses them as keys to look up a remedy.
 #pragma once
 
 #include <string_view>
@@ -10,8 +10,8 @@ namespace redlock { inline namespace v0_6 { namespace detail::tls_fault {
 
 inline constexpr std::string_view plain_server = "a plain server?";
 inline constexpr std::string_view plain_client = "it wants TLS: rediss://";
-inline constexpr std::string_view silent_end =
-    "does it want TLS, rediss://?";  ///< a plain connection was closed
+/// A plain connection was closed.
+inline constexpr std::string_view silent_end = "does it want TLS, rediss://?";
 inline constexpr std::string_view closed_in_handshake = "the node closed the connection in the TLS handshake";
 inline constexpr std::string_view other_name = "TLS: its certificate is not for ";
 inline constexpr std::string_view expired =

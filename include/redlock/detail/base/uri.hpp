@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Small questions about the text of a URI. api/uri_parser.hpp parses a whole one.
+// Helpers that inspect parts of a URI. api/uri_parser.hpp parses a whole one.
 #pragma once
 
 #include <cstddef>

@@ -46,7 +46,7 @@ enum class Role : std::uint8_t {
     caller,    ///< it runs the callbacks of CallbackThread::any
     runner,    ///< it runs all callbacks of asynchronous calls
     alone,     ///< it runs no callbacks, because the code that destroys a Lock does not expect them
-    finisher,  ///< like a caller, but it returns once all is written, or another thread can drive
+    finisher,  ///< like a caller, but it returns once the engine is idle, or another thread can drive
 };
 
 /// One call of the library, blocking or asynchronous. The engine's mutex guards the fields, unless a comment
@@ -67,21 +67,21 @@ struct Call {
     bool cancelled = false;      ///< driver only
     Counted* current = nullptr;  ///< driver only: the Suspended that its coroutine waits on
 
-    // A blocking call sets these before it starts.
+    // A blocking call sets these before it starts, so reading them needs no mutex.
     std::stop_token stop{};     ///< cancels the call
     std::stop_token closing{};  ///< also cancels it: the Redlock is destroyed
     Role role = Role::caller;
     std::function<void(Callback&)> run_callback{};  ///< if set, it is called in place of Callback::run()
 
     // The state of a blocking call's thread.
-    bool has_bypassed_engine = false;  ///< see Engine::run()
+    bool has_bypassed_engine = false;  ///< needs no mutex; see Engine::run()
     bool is_parked = false;            ///< whoever clears it notifies `spot`
     std::condition_variable* spot = nullptr;
     Call* previous = nullptr;
     Call* next = nullptr;
     Callback* callback = nullptr;  ///< if set, the thread runs it, and then the call continues
 
-    // An asynchronous call sets these before it starts.
+    // An asynchronous call sets these before it starts, so reading them needs no mutex.
     std::shared_ptr<const Executor> executor{};  ///< runs its callbacks; may be null
     const Counted* owner = nullptr;              ///< keeps the call alive
 };
@@ -137,8 +137,9 @@ class Inbox {
     void take(std::size_t most, std::vector<SuspendedPtr>& started, std::vector<SuspendedPtr>& resumed,
               std::vector<SuspendedPtr>& cancelled) {
         while (!started_.empty() && started.size() < most) started.push_back(started_.pop_front());
-        for (; resumed_ && resumed.size() < most; resumed_ = std::move(resumed.back()->next_resumed)) {
+        while (resumed_ && resumed.size() < most) {
             resumed.push_back(std::move(resumed_));
+            resumed_ = std::move(resumed.back()->next_resumed);
         }
         for (std::size_t i = 0; !cancelled_.empty() && i < most; ++i) {
             Call& call = *cancelled_.back();  // it may be destroyed as soon as the mutex is unlocked

@@ -55,7 +55,7 @@ class DriverElection {
     /// Cancels the election of a call that has not started to drive. Returns false if there is none.
     [[nodiscard]] bool withdraw_next() noexcept { return std::exchange(next_driver_, nullptr) != nullptr; }
 
-    /// Returns true while the driver is blocked in the transport. These two need no mutex.
+    /// Says whether the driver is blocked in the transport. The getter and the setter need no mutex.
     [[nodiscard]] bool is_blocked() const noexcept { return is_blocked_.load(std::memory_order_acquire); }
     void set_blocked(bool is_blocked) noexcept { is_blocked_.store(is_blocked, std::memory_order_release); }
 
@@ -100,7 +100,7 @@ class DriverElection {
         if (call.is_parked) unpark(call);
     }
 
-    /// The driver calls these two, and needs no mutex for them.
+    /// Only the driver calls has_to_unpark() and unpark_finished(). Neither needs the mutex.
     [[nodiscard]] bool has_to_unpark() const noexcept { return !to_unpark_.empty(); }
     void unpark_finished() {
         REDLOCK_ASSERT(is_driver());
@@ -163,7 +163,7 @@ class DriverElection {
         call.spot->notify_one();
     }
 
-    bool has_driver_ = false;  ///< or one is elected
+    bool has_driver_ = false;  ///< also true if one is elected, but not driving yet
     std::atomic<std::thread::id> driver_{};
     Call* next_driver_ = nullptr;  ///< elected, but not driving yet
     std::atomic<bool> is_blocked_{false};

@@ -10,8 +10,8 @@
 //     coroutines. A driver *steps down* to run one, so that user code never holds up the I/O.
 //   - The driver *blocks* in the transport, and is *woken* if another thread submits work.
 //
-// The mutex guards the inbox, the calls and the election. It is never held during I/O. Everything else
-// belongs to the current driver.
+// The mutex guards the inbox, the calls, the election, the LoopHandle and must_wake_driver_. Only drain()
+// holds it during network I/O. Everything else belongs to the current driver.
 #pragma once
 
 #include <algorithm>
@@ -42,16 +42,16 @@ class Engine final : public Scheduler {
     Engine(const Context& context, EngineEvents& events);
     ~Engine();
 
-    // ---- for any thread ----------------------------------------------------------------------------
+    // ---- for any thread, unless a comment says otherwise -------------------------------------------
 
     [[nodiscard]] bool is_driver() const noexcept override { return election_.is_driver(); }
 
     /// Runs a task to its end while this thread drives or parks, and returns its result. This is how every
-    /// blocking call works.
+    /// blocking call works. The driver must not call it.
     ///
-    /// The task starts on this thread, and may block it before it first suspends: a waiter does so while
-    /// another thread of this process has the lock. If it ends that way, it sets Call::has_bypassed_engine,
-    /// and this returns without touching the engine's mutex.
+    /// The task starts on this thread, and may block the thread before it first suspends: a waiter does so
+    /// while another thread of this process has the lock. If the task then ends without suspending, it sets
+    /// Call::has_bypassed_engine, and run() returns without touching the engine's mutex.
     template <class T>
     [[nodiscard]] T run(Call& call, Task<T> task) {
         run_to_end(call, task);
@@ -63,8 +63,9 @@ class Engine final : public Scheduler {
         return run(call, std::move(task));
     }
 
-    /// Drives or parks until the call is finished or `until` has passed. If memory runs out in here the
-    /// process ends: a driver that left halfway would strand all other calls.
+    /// Drives or parks until the call is finished or `until` has passed. The driver must not call it. If
+    /// memory runs out here, the process ends, because a driver that left halfway would strand all other
+    /// calls.
     void drive_or_park(Call& call, std::optional<TimePoint> until = std::nullopt) noexcept {
         REDLOCK_ASSERT(!is_driver());
         Lock lock{mutex_};
@@ -82,7 +83,11 @@ class Engine final : public Scheduler {
             }
             if (!election_.is_driver()) continue;
             has_stepped_down = has_stepped_down || has_callback();
-            has_callback() ? step_down(lock) : leave(lock);
+            if (has_callback()) {
+                step_down(lock);
+            } else {
+                leave(lock);
+            }
         }
         if (call.is_runner()) --election_.runners;
         while (!call.is_runner() && run_next_callback(call, lock)) {
@@ -131,7 +136,8 @@ class Engine final : public Scheduler {
         wake_driver(lock);
     }
 
-    /// Marks the end of the call's task. An asynchronous call may leave a last callback.
+    /// Marks the end of the call's task. An asynchronous call may pass a last callback to run. If the call is
+    /// parked, only the driver may call finish() or run_outside().
     void finish(Call& call, Callback* callback = nullptr) {
         Lock lock{mutex_};
         inbox_.forget(call);
@@ -147,8 +153,7 @@ class Engine final : public Scheduler {
         election_.finish(call);
     }
 
-    /// Runs all queued callbacks on this thread, which must not be the driver. Returns false if there were
-    /// none.
+    /// Runs all queued callbacks, and returns false if there were none. The driver must not call it.
     bool run_callbacks() noexcept {
         Call call{Role::runner};
         Lock lock{mutex_};
@@ -188,9 +193,9 @@ class Engine final : public Scheduler {
         if (election_.has_callbacks()) wake_driver(lock);
     }
 
-    /// Drives until the healthy nodes have answered or `until` has passed. Releases that lack a quorum also
-    /// get what close_timeout adds to node_timeout. If thousands of releases wait for a slot, it continues as
-    /// long as a quorum confirms them. No other thread may use the engine.
+    /// Drives until the healthy nodes have answered or `until` has passed. If a release lacks a quorum, that
+    /// deadline moves by close_timeout minus node_timeout. If thousands of releases wait for a slot, drain()
+    /// continues as long as a quorum confirms them. No other thread may use the engine.
     void drain(TimePoint until) noexcept;
 
     /// After drain(): every present and future wait times out, and nothing more is sent.
@@ -215,8 +220,8 @@ class Engine final : public Scheduler {
     /// a loop of calls that end at once would starve all other threads.
     [[nodiscard]] bool turn(Lock& lock, const Call* own, const std::optional<TimePoint>& until);
 
-    /// Reads what has arrived before new requests trust the connections (R57). The second poll finds the end
-    /// of a connection behind its replies. Returns false if another thread has taken over.
+    /// Reads what has arrived, before new requests are sent (R57). The second poll notices if a connection
+    /// was closed after its last reply. Returns false if another thread has taken over.
     [[nodiscard]] bool catch_up(Lock& lock);
 
     void turn_once(Lock& lock) {
@@ -224,8 +229,7 @@ class Engine final : public Scheduler {
         if (turn(lock, nullptr, now())) leave(lock);
     }
 
-    /// Processes a bounded batch, so that replies need not wait for thousands of new calls. Unlocks
-    /// meanwhile.
+    /// Processes a bounded batch with the mutex unlocked, so that replies do not wait for thousands of calls.
     void take_inbox(Lock& lock);
 
     // ---- what the transport reports ----------------------------------------------------------------
@@ -259,16 +263,18 @@ class Engine final : public Scheduler {
         if (call.has_bypassed_engine) {
             on_stop.reset();
             on_closing.reset();
-            if (call.stop.stop_requested() || call.closing.stop_requested())
-                finish(call);  // clears the inbox
+            // A stop request puts the call into the inbox, and finish() removes it.
+            if (call.stop.stop_requested() || call.closing.stop_requested()) finish(call);
             return;
         }
-        for (drive_or_park(call); call.callback != nullptr; drive_or_park(call)) {
+        drive_or_park(call);
+        while (call.callback != nullptr) {
             Lock lock{mutex_};
             call.is_finished = false;
             Callback& callback = *std::exchange(call.callback, nullptr);
             lock.unlock();
             callback.run();
+            drive_or_park(call);
         }
     }
 
@@ -282,8 +288,7 @@ class Engine final : public Scheduler {
             call, until ? std::min(check_after, time_until(*until, now())) : check_after, lock)) {
             takes_over = takes_over_for(call, check_after);
             if (takes_over || is_over(until)) break;
-            // A healthy driver calls on_unfinished() if it leaves work, so the background thread need not
-            // stay.
+            // The background thread need not stay: a healthy driver calls on_unfinished() if work is left.
             if (call.role == Role::finisher && --checks == 0) {
                 call.is_finished = true;
                 break;
@@ -296,9 +301,9 @@ class Engine final : public Scheduler {
         return std::chrono::nanoseconds{options().node_timeout} / 4;
     }
 
-    /// The scheduler or a debugger may stop the driver while other calls need their answers. A parked thread
-    /// takes over from a driver that was elected but has not started, or that stays blocked although it has
-    /// work. While the driver is blocked, the mutex guards Call::current.
+    /// The operating system or a debugger may stop the driver while other calls need their answers. A parked
+    /// thread takes over from a driver that was elected but has not started, or that stays blocked although
+    /// it has work. While the driver is blocked, the mutex guards Call::current.
     [[nodiscard]] bool takes_over_for(const Call& call, std::chrono::nanoseconds& check_after) {
         check_after = check_interval();
         if (election_.withdraw_next()) return true;
@@ -337,7 +342,7 @@ class Engine final : public Scheduler {
         lock.lock();
     }
 
-    /// Does what a leaving driver does, if nobody drives.
+    /// If nobody drives, becomes the driver only to call leave().
     void leave_to_others(Lock& lock) {
         REDLOCK_ASSERT(lock.owns_lock());
         if (election_.has_driver()) return;
@@ -370,7 +375,7 @@ class Engine final : public Scheduler {
         if (!lock.owns_lock()) lock.lock();
     }
 
-    /// Wakes the driver if it is blocked. In that case it unlocks first.
+    /// If the driver may be blocked, unlocks the mutex and wakes the driver.
     void wake_driver(Lock& lock) {
         REDLOCK_ASSERT(lock.owns_lock());
         if (!std::exchange(must_wake_driver_, false)) return;
@@ -388,7 +393,7 @@ class Engine final : public Scheduler {
         if (!election_.is_driver()) wake_driver(lock);
     }
 
-    /// Runs one callback, unlocked. Returns false if there is none that the call's thread may run.
+    /// Runs one callback with the mutex unlocked. Returns false if the call's thread may run none.
     [[nodiscard]] bool run_next_callback(const Call& call, Lock& lock) {
         if (!election_.has_callback_for(call)) return false;
         REDLOCK_ASSERT(lock.owns_lock() && !is_driver());
@@ -396,7 +401,11 @@ class Engine final : public Scheduler {
         wake_runner();
         if (call.is_runner()) ++election_.busy_runners;
         lock.unlock();
-        call.run_callback ? call.run_callback(callback) : callback.run();
+        if (call.run_callback) {
+            call.run_callback(callback);
+        } else {
+            callback.run();
+        }
         lock.lock();
         if (call.is_runner()) --election_.busy_runners;
         return true;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The calls that run upwards from the engine.
+// The events that the engine reports to the layers above it.
 #pragma once
 
 #include <cstddef>
@@ -9,8 +9,8 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Locker passes these on to the waiters and the watch, and Client to its background thread.
-/// The caller holds no mutex. The defaults suit an engine that has none of them.
+/// Locker forwards these events to the waiters and to NodeWatch, and Client forwards them to its background
+/// thread. The caller holds no mutex. By default an event is ignored.
 struct EngineEvents {
     EngineEvents() = default;
     EngineEvents(const EngineEvents&) = delete;

@@ -29,7 +29,9 @@ class OuterLoop {
         const int opened = handle_;
         if (was_active && opened >= 0) return opened;  // some loops ask in every iteration
         try {
-            return handle_ = engine_.run(open_handle());
+            const int handle = engine_.run(open_handle());
+            handle_ = handle;
+            return handle;
         } catch (...) {
             end_polling();
             throw;
@@ -44,8 +46,8 @@ class OuterLoop {
         ++engine_.election_.runners;
         const bool is_done = take_turns(lock);
         --engine_.election_.runners;
-        if (!engine_.loop_.is_active)
-            return engine_.leave_to_others(lock);  // a coroutine has called end_polling()
+        // A coroutine may have called end_polling().
+        if (!engine_.loop_.is_active) return engine_.leave_to_others(lock);
         if (!is_done || engine_.election_.has_callback_for_runners()) engine_.loop_.signal();
     }
 
@@ -79,7 +81,7 @@ class OuterLoop {
         for (int turns = 0; turns < turns_max; ++turns) {
             while (callbacks > 0 && engine_.run_next_callback(call, lock)) --callbacks;
             if (callbacks == 0) return false;
-            if (engine_.election_.has_driver()) {  // the loop can rest until that driver leaves
+            if (engine_.election_.has_driver()) {  // the loop can sleep until that driver leaves
                 engine_.loop_.disarm();
                 return true;
             }

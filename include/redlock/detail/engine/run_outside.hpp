@@ -17,8 +17,7 @@
 namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// `co_await RunOutside{engine, call, work}` runs `work` outside the engine, on the call's own thread or its
-/// executor, and then resumes on the driver. It rethrows what `work` throws. Without a call, `work` runs at
-/// once.
+/// executor, and resumes on the driver. It rethrows what `work` throws. Without a call, `work` runs at once.
 template <class Work>
 class RunOutside final : private Callback {
    public:

@@ -44,7 +44,6 @@ class Scheduler : protected TransportEvents, private NodesEvents {
     Scheduler(const Scheduler&) = delete;
     Scheduler& operator=(const Scheduler&) = delete;
 
-    /// The next five are short for those of the context.
     [[nodiscard]] const Context& context() const noexcept { return context_; }
     [[nodiscard]] const ClockBase& clock() const noexcept { return context_.clock(); }
     [[nodiscard]] TimePoint now() const { return context_.now(); }
@@ -53,13 +52,12 @@ class Scheduler : protected TransportEvents, private NodesEvents {
     [[nodiscard]] TransportBase& transport() const noexcept { return context_.transport(); }
 
     [[nodiscard]] const Deadlines& deadlines() const noexcept { return nodes_.deadlines(); }
-    /// Any thread may call these two. No other thread may be changing the ballots.
+    /// Any thread may call list_digest() and reports(). No other thread may be changing the ballots.
     [[nodiscard]] std::string list_digest() { return nodes_.lists().digest(); }
     [[nodiscard]] std::vector<NodeReport> reports(const Ballots& ballots) const {
         return nodes_.reports(ballots);
     }
 
-    /// Returns true if this thread is the driver.
     [[nodiscard]] virtual bool is_driver() const noexcept = 0;
 
     /// Queues a round or a wait for the driver, from any thread. A round that nobody awaits is sent anyway.
@@ -91,15 +89,14 @@ class Scheduler : protected TransportEvents, private NodesEvents {
         Then then = [] {};
 
         [[nodiscard]] bool await_ready() const noexcept { return false; }
-        /// Not inlined: clang++ before 17 may keep the local variables of an inlined function in the
-        /// coroutine's frame, which another thread may destroy meanwhile
-        /// (https://github.com/llvm/llvm-project/issues/56301).
+        /// Not inlined: clang++ before 17 may keep an inlined function's locals in the coroutine frame, which
+        /// another thread may destroy meanwhile (https://github.com/llvm/llvm-project/issues/56301).
         [[gnu::noinline]] void await_suspend(std::coroutine_handle<> continuation) {
             suspended->continuation = continuation;
             const Then afterwards = then;
             try {
-                scheduler.submit(
-                    SuspendedPtr{suspended});  // from here on another thread may destroy this frame
+                // From here on another thread may destroy this frame.
+                scheduler.submit(SuspendedPtr{suspended});
             } catch (...) {
                 suspended->continuation = {};  // the exception resumes the coroutine, so nobody else may
                 throw;
@@ -134,9 +131,9 @@ class Scheduler : protected TransportEvents, private NodesEvents {
         return suspend(Kind::connections, when, call);
     }
 
-    /// Follows a round that was deferred. It waits for connections until `connect_by`, and then replaces
-    /// `round` by the one that `rebuild` returns, with a fresh clock (R1, R5, R22). `rebuild` gets the
-    /// verdict of the wait. If it returns null, nothing is sent, and the verdict stays Verdict::deferred.
+    /// Call it after a round was deferred. It waits for connections until `connect_by`, and then replaces
+    /// `round` by the one that `rebuild` returns, with a fresh start time (R1, R5, R22). `rebuild` gets the
+    /// verdict of the wait. If `rebuild` returns null, nothing is sent, and the result is Verdict::deferred.
     template <class AnyRound, class Rebuild>
     Task<Verdict> send_when_connected(Ref<AnyRound>& round, TimePoint connect_by, Call* call,
                                       const Rebuild& rebuild) {
@@ -153,7 +150,7 @@ class Scheduler : protected TransportEvents, private NodesEvents {
         return {*this, std::move(suspended)};
     }
 
-    /// Stands for all asynchronous work that nobody awaits. It is never cancelled.
+    /// Returns the Call that all asynchronous work shares if nobody awaits it. That call is never cancelled.
     [[nodiscard]] Call* detached_call() noexcept { return &detached_call_; }
 
     // ---- for the driver, which includes every resumed coroutine ------------------------------------
@@ -191,8 +188,7 @@ class Scheduler : protected TransportEvents, private NodesEvents {
         timers_.update(suspended);
     }
 
-    /// Returns true if nothing needs a driver: no background task, unwritten byte, waiting call or node with
-    /// work left.
+    /// Returns true if nothing needs a driver.
     [[nodiscard]] bool is_idle() const {
         return !has_background_tasks() && !transport().unfinished() && !window_.has_waiting() &&
                nodes_.are_idle();
@@ -203,7 +199,8 @@ class Scheduler : protected TransportEvents, private NodesEvents {
         return timers_.empty() ? due : first_of(due, timers_.next_due());
     }
 
-    /// Returns how long it is from `time` to the next timer or `until`, whichever comes first.
+    /// Returns how long it is from `time` to the next timer or `until`, whichever comes first. If nobody
+    /// drives, a thread that holds the engine's mutex may call it too.
     [[nodiscard]] std::optional<std::chrono::nanoseconds> time_left(std::optional<TimePoint> until,
                                                                     TimePoint time) const {
         until = first_of(until, next_timer());
@@ -216,7 +213,6 @@ class Scheduler : protected TransportEvents, private NodesEvents {
 
     [[nodiscard]] EngineEvents& events() const noexcept { return events_; }
 
-    /// Starts a wait. If it is a round, sends it.
     void start(SuspendedPtr suspended) {
         REDLOCK_ASSERT(is_driver());
         if (suspended->decided) return;
@@ -256,7 +252,11 @@ class Scheduler : protected TransportEvents, private NodesEvents {
         while (const SuspendedPtr due = timers_.due(time)) {
             const auto is_due = [&] { return has_passed(due->deadline, time); };
             if (due->kind == Kind::round && is_due()) nodes_.on_due(static_cast<Round&>(*due));
-            is_due() ? resume(*due, Verdict::timed_out) : timers_.update(*due);
+            if (is_due()) {
+                resume(*due, Verdict::timed_out);
+            } else {
+                timers_.update(*due);
+            }
         }
         nodes_.expire_releases();
     }
@@ -300,7 +300,7 @@ class Scheduler : protected TransportEvents, private NodesEvents {
     EngineEvents& events_;
     std::atomic<std::size_t> background_tasks_{0};
 
-    // These belong to the driver.
+    // These belong to the driver. Other threads use nodes_ only in deadlines(), list_digest() and reports().
     AdmissionWindow window_{BacklogShares{options().backlog}};
     Nodes nodes_{context_, *this};
     Timers<Suspended> timers_;

@@ -36,7 +36,7 @@ class Slot {
     Slot& operator=(const Slot&) = delete;
     ~Slot() { free(); }
 
-    /// Lets the window learn from the round that has just ended. free() does that for the last one.
+    /// Adapts the AdmissionWindow to the round that has just ended. free() does so for the call's last round.
     void adapt() { scheduler_.window().adapt(*ticket_, scheduler_.deadlines().has_queued()); }
 
     void free() {

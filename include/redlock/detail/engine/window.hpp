@@ -17,18 +17,18 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Each lane has a width of its own, so that work for one slow node takes no room from the others.
+/// Each lane has its own limit, its *width*, so that work for one slow node takes no room from other work.
 enum class Lane : std::uint8_t { calls, extensions, repairs };
 
-/// A task's place in the window.
+/// A task's request for room in the AdmissionWindow.
 struct Ticket final : Suspended {
-    /// The rank of a release. Others may be waiting for it, so it ignores the width.
+    /// The rank of a release. Other clients may be waiting for a release, so it ignores the lane's width.
     static constexpr std::int64_t urgent = INT64_MIN;
 
     using Suspended::Suspended;
     Lane lane{};
     std::int64_t rank = 0;  ///< the lowest goes first
-    std::size_t load = 1;   ///< a node's work grows with the number of resources
+    std::size_t load = 1;   ///< the number of resources, because a node's work grows with it
 };
 
 /// Thousands of tasks may start at once. Those beyond what keeps the nodes busy would only queue there and
@@ -68,8 +68,9 @@ class AdmissionWindow {
         return nullptr;
     }
 
-    /// Call it after an admitted task's round. A lane that keeps tasks waiting doubles with each round trip,
-    /// until requests queue at the nodes. It then admits nothing until that queue is gone.
+    /// Call it after an admitted task's round. While tasks wait in a lane, its width doubles with each round
+    /// trip. If requests queue at the nodes, the width shrinks instead, so that the lane admits nothing until
+    /// that queue is gone or the width is at its minimum.
     void adapt(const Ticket& ticket, bool has_queued) noexcept {
         State& lane = of(ticket.lane);
         if (has_queued) {

@@ -17,17 +17,16 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// There is one for each call that contends. It only reads the queue.
+/// Each waiting call has its own tracker, which never changes the queue.
 class FailureTracker {
    public:
     FailureTracker(Engine& engine, const LocalQueues& queues, const Waiter& waiter)
         : engine_{engine}, queues_{queues}, waiter_{waiter} {}
 
-    /// Returns how many attempts have failed, and the reason that stands.
     [[nodiscard]] std::uint32_t attempts() const noexcept { return attempts_; }
     [[nodiscard]] const std::optional<Failure>& failure() const noexcept { return failure_; }
 
-    /// Counts a failed attempt. Pass nothing if it says nothing about the nodes: the last reason stays.
+    /// Counts a failed attempt. Pass nullopt if it says nothing about the nodes; the last failure then stays.
     void note_failure(std::optional<Failure> failure) {
         if (failure) failure_ = std::move(failure);
         if (!failure_) failure_ = reason();
@@ -43,8 +42,8 @@ class FailureTracker {
         return has_passed(*first_of(end, unreachable_at()), engine_.now());
     }
 
-    /// For a waiter in line whose timer has fired. The attempt of the front may still be in progress, and so
-    /// have told the queue nothing. Driver only.
+    /// Call it if the timer of a waiter in line has fired. It asks Nodes directly, because the queue learns
+    /// of an outage only when the front's attempt ends. Driver only.
     [[nodiscard]] bool finds_nodes_silent() const {
         REDLOCK_ASSERT(engine_.is_driver());
         const TimeBudget& budget = waiter_.budget();

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What this process leaves to others. If its release has notified a *rival*, a waiter of another process,
-// that rival goes first (R74). Clients that poll get gaps (R40).
+// Decides when this process leaves the resources to others. If its release has notified a *rival*, a waiter
+// of another process, that rival goes first (R74). Clients that poll get gaps (R40).
 #pragma once
 
 #include <algorithm>
@@ -28,11 +28,11 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// The resources, or one permit, that the local waiters leave free after a release.
 struct HeadStart {
     std::size_t permit = 0;
-    Numbers counters{};  ///< as this process left them; a rival's grant raises them
+    Numbers counters{};  ///< the fencing counters at the release; a rival's grant raises them
     TimePoint began{};
     TimePoint ends{};
     std::optional<Rivals> rivals{};  ///< empty until the reply says whom the release has notified
-    bool was_overtaken = false;  ///< by a local call; then a notice does not show that the rival was served
+    bool was_overtaken = false;  ///< a local call went first, so a notice does not show the rival was served
 };
 using HeadStarts = std::vector<HeadStart>;
 
@@ -48,9 +48,9 @@ using HeadStarts = std::vector<HeadStart>;
 
 class Fairness {
    public:
-    /// Returns true if the waiters hold back until on_reply(). Otherwise an attempt follows the release at
-    /// once. If that overtakes a rival, the rival goes first after the next release. If the lease
-    /// `was_long`, a round trip costs little.
+    /// Returns true if the waiters must wait for the reply to this release. Otherwise an attempt follows at
+    /// once, and if it overtakes a rival, that rival goes first after the next release. If the lease
+    /// `was_long`, waiting one round trip for the reply costs comparatively little.
     bool on_release(const HeadStart& until_reply, bool was_long, bool ends_streak) {
         drop_if(open_, [&](const auto& each) { return has_passed(each.ends, until_reply.began); });
         for (HeadStart& each : open_) {
@@ -65,13 +65,13 @@ class Fairness {
         return true;
     }
 
-    /// Returns true if the waiters have held back for this reply. `now_us` is the wall clock.
+    /// Returns true if the waiters have waited for this reply. `now_us` is the wall-clock time.
     bool on_reply(HeadStart given, std::int64_t now_us) {
         const auto awaits = [&](const auto& each) { return each.permit == given.permit && !each.rivals; };
         const bool has_awaited_reply = drop_if(open_, awaits) > 0;
         quiet_replies_ = given.rivals || is_yielding(given.began) ? 0 : quiet_replies_ + 1;
         if (!given.rivals) return has_awaited_reply;
-        // A busy process of 0.2 to 0.4 yields once per streak, so it gets no more than that.
+        // A busy process of version 0.2 to 0.4 yields once per streak, so we yield to it no more often.
         const bool is_old = given.rivals->head_start.count() == 0;
         if (is_old && has_served_old_rival_) return has_awaited_reply;
         has_served_old_rival_ = is_old && has_awaited_reply;
@@ -79,7 +79,7 @@ class Fairness {
         const auto of_old = age / tuning::part_of_age + tuning::timer_lateness;
         const auto length = is_old ? of_old : given.rivals->head_start;
         given.ends = given.began + std::min<std::chrono::nanoseconds>(length, tuning::long_interval);
-        drop_if(open_, [&](const HeadStart& each) {  // there is one for each permit, and for each rival
+        drop_if(open_, [&](const HeadStart& each) {  // keep at most one per permit and one per rival
             return each.rivals &&
                    (each.permit == given.permit || each.rivals->since_us == given.rivals->since_us);
         });
@@ -87,7 +87,7 @@ class Fairness {
         return has_awaited_reply;
     }
 
-    /// A rival has had its chance: it holds the permit, the counters have risen, or a notice has come back.
+    /// A rival has had its chance: it holds the permit, the counters have risen, or we have got a notice.
     void on_rival_served(std::size_t permit, bool is_notice = false) noexcept {
         drop_if(open_, [&](const HeadStart& each) {
             if (each.permit != permit || !each.rivals) return false;
@@ -95,7 +95,7 @@ class Fairness {
         });
     }
 
-    /// A head start that has ended for this waiter delays no other.
+    /// Drops the head starts that have ended for the waiter with this budget, so that they delay no other.
     void drop_ended(const TimeBudget& budget, TimePoint now) noexcept {
         drop_if(open_,
                 [&](const auto& each) { return each.rivals && has_passed(end_for(each, budget), now); });
@@ -108,22 +108,23 @@ class Fairness {
     [[nodiscard]] bool has_rivals() const noexcept { return quiet_replies_ == 0; }
     [[nodiscard]] const HeadStarts& head_starts() const noexcept { return open_; }
 
-    /// Returns true if the waiter must leave that free. A reader is in no reader's way.
+    /// Returns true if the waiter must respect this head start. A reader need not yield to other readers.
     [[nodiscard]] bool binds(const HeadStart& given, const TimeBudget& budget, bool reads,
                              TimePoint now) const noexcept {
         return !(reads && given.rivals && given.rivals->only_read) &&
                !has_passed(end_for(given, budget), now);
     }
 
-    /// A waiter yields for half of the time that it has left. Under overload the first waiter never has any,
-    /// so it yields for half of its whole wait, and fails in place of a later one.
+    /// Returns when the head start ends for a waiter, which yields for at most half of its remaining time.
+    /// Under overload the first waiter never has time left, so it yields for up to half of its whole wait,
+    /// and fails in place of a later waiter.
     [[nodiscard]] TimePoint end_for(const HeadStart& given, const TimeBudget& budget) const noexcept {
         if (is_overloaded_) return first_of(given.ends, given.began + budget.wait / 2);
         const TimePoint from = last_of(given.began, budget.began);
         return first_of(given.ends, from + time_until(budget.last_start(), from) / 2);
     }
 
-    /// If there are rivals, each local waiter is passed the lease only a few times.
+    /// If there are rivals, a lease is passed on only a few times per waiter, and never during a head start.
     [[nodiscard]] bool may_pass_on(std::size_t passes, std::size_t waiters, TimePoint now) const noexcept {
         return !has_rivals() || (passes < tuning::streak_max * waiters && !is_yielding(now));
     }
@@ -134,8 +135,8 @@ class Fairness {
     }
 
     HeadStarts open_;
-    std::size_t quiet_replies_ = tuning::streak_max;  ///< counts those since the last sign of a rival
-    bool has_served_old_rival_ = false;               ///< in this streak
+    std::size_t quiet_replies_ = tuning::streak_max;  ///< the replies since the last sign of a rival
+    bool has_served_old_rival_ = false;               ///< one of version 0.2 to 0.4, in this streak
     bool is_overloaded_ = false;
 };
 
@@ -150,7 +151,8 @@ class Gaps {
             static_cast<double>(held.count()) / static_cast<double>(std::max<std::size_t>(permits, 1));
         earned_ns_ = std::min(earned_ns_ + busy * options.poll_share / (1 - options.poll_share),
                               static_cast<double>(tuning::gap_max.count()));
-        if (!was_passed_on && ++releases_ % std::max(tuning::streak_max, permits) != 0) return false;
+        if (!was_passed_on) ++releases_;
+        if (!was_passed_on && releases_ % std::max(tuning::streak_max, permits) != 0) return false;
         if (earned_ns_ >= static_cast<double>(tuning::timer_lateness.count()))
             due_ = std::chrono::nanoseconds{static_cast<std::int64_t>(std::exchange(earned_ns_, 0))};
         return true;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The calls of this process that wait for the same resources, and what they know about them.
+// The calls of this process that wait for the same resources, and what they know about those resources.
 #pragma once
 
 #include <algorithm>
@@ -7,7 +7,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
-#include <utility>
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/loops.hpp"
@@ -32,24 +31,24 @@ struct LocalQueue {
     Outage outage;
 
     LeasePtr held;           ///< the exclusive lease that a waiter got, until it is released
-    LeasePtr shared;         ///< likewise the latest reader's lease or permit; it keeps the queue alive
+    LeasePtr shared;         ///< the latest reader's lease or permit, until released; keeps the queue alive
     std::size_t passes = 0;  ///< how often `held` was passed on
     std::int64_t tokens_to_reserve = 1;  ///< how many fencing tokens the next exclusive attempt reserves
     bool is_open = true;                 ///< no attempt has failed since the last grant or local release
     /// Set when a local call queues. An unlock that finds no waiter clears it, and waits briefly for one.
     bool had_local_contention = false;
-    std::optional<TimePoint> taken_until;          ///< the holder's end, by the last denial
+    std::optional<TimePoint> taken_until;          ///< when the holder's lease ends, as the last denial said
     std::optional<TimePoint> polled_until;         ///< a holder notified nobody, so waiters poll until then
     std::chrono::nanoseconds attempt_estimate{0};  ///< a cautious estimate, from the recent attempts
 
-    /// Call it before a waiter joins an empty line.
+    /// Call it before a waiter joins an empty wait list.
     void begin_afresh() noexcept {
         outage = {};
         is_open = true;
         if (!held && !shared) gaps = {};
     }
 
-    /// Learns how long an attempt takes. One stall adds little, but a slowdown that lasts is soon known.
+    /// Updates attempt_estimate. A single stall raises it only a little, but a lasting slowdown soon shows.
     void note_attempt(std::chrono::nanoseconds took, std::chrono::nanoseconds round_trip) noexcept {
         const auto most = 2 * std::max(attempt_estimate, round_trip) + tuning::timer_lateness;
         attempt_estimate =
@@ -67,18 +66,19 @@ struct LocalQueue {
     /// The next attempt reserves twice as many fencing tokens as the held lease used.
     void forget_held() noexcept {
         held.reset();
-        tokens_to_reserve = std::min(2 * static_cast<std::int64_t>(std::exchange(passes, 0) + 1),
-                                     tuning::reserved_tokens_max);
+        tokens_to_reserve = std::min(2 * static_cast<std::int64_t>(passes + 1), tuning::reserved_tokens_max);
+        passes = 0;
     }
 
-    /// A few tokens more cost nothing, and spare a short phase of writers a second attempt.
+    /// Returns how many fencing tokens the waiter reserves. A few extra ones cost nothing, and save a short
+    /// phase of writers a second attempt.
     [[nodiscard]] std::int64_t tokens_for(const Waiter& waiter) const noexcept {
         const auto waiting = static_cast<std::int64_t>(std::min(wait_list.size(), tuning::streak_max));
         return waiter.spec->is_exclusive() ? std::max(tokens_to_reserve, waiting) : 1;
     }
 
-    /// Returns until when a local holder keeps the waiter in line, if one does. A writer gives the readers
-    /// before it a moment, so that it can follow their release. Then it enlists, to keep new readers out.
+    /// Returns until when a local holder keeps the waiter in line, if one does. A writer waits briefly for
+    /// local readers, so that its attempt can follow their release. Then it enlists, to keep new readers out.
     [[nodiscard]] std::optional<TimePoint> held_until(const Waiter& waiter, TimePoint now) const {
         if (held && held->remaining(now).count() > 0) return held->valid_until();
         if (!shared || !waiter.spec->is_exclusive()) return std::nullopt;
@@ -92,17 +92,18 @@ struct LocalQueue {
         return outage.deadline_for(waiter.budget().began, waiter.how.wait_unreachable);
     }
 
-    /// Returns the head starts that bind the waiter, each with the end that it has for this waiter.
+    /// Returns the head starts that the waiter must respect, with `ends` adjusted to its budget.
     [[nodiscard]] HeadStarts head_starts_for(const Waiter& waiter, TimePoint now) const {
         HeadStarts binding;
         for (const HeadStart& each : fairness.head_starts()) {
-            if (fairness.binds(each, waiter.budget(), waiter.spec->only_reads(), now))
-                binding.emplace_back(each).ends = fairness.end_for(each, waiter.budget());
+            if (!fairness.binds(each, waiter.budget(), waiter.spec->only_reads(), now)) continue;
+            binding.push_back(each);
+            binding.back().ends = fairness.end_for(each, waiter.budget());
         }
         return binding;
     }
 
-    /// Returns true if the waiter may ask beside the front, if the queue is open.
+    /// Returns true if the waiter may ask in parallel with the front. It does not check `is_open`.
     [[nodiscard]] bool has_room(const Waiter& waiter, const Engine& engine,
                                 const Pools& pools) const noexcept {
         if (waiter.spec->permits != 0)
@@ -119,14 +120,14 @@ struct LocalQueue {
     [[nodiscard]] bool asks_on_arrival(const Waiter& waiter, const Engine& engine,
                                        const Pools& pools) const noexcept {
         if (waiter.spec->is_exclusive() || wait_list.successor() == &waiter) return false;
-        const bool is_short = waiter.budget().is_short();  // it has no time to see how the others fare
+        const bool is_short = waiter.budget().is_short();  // it cannot wait for the others' results
         if (waiter.spec->permits != 0) {
             const bool is_urgent = is_short && wait_list.beside_front() < waiter.spec->permits;
             return is_open && wait_list.first_idle() == &waiter &&
                    (is_urgent || has_room(waiter, engine, pools));
         }
         REDLOCK_MARK("short_reader_after_failure", is_short && !is_open);
-        // If the nodes are near, a reader rather waits to join the front's group.
+        // If the nodes are near, a reader prefers to wait and join the front's group.
         const auto change = tuning::rounds_per_change * engine.deadlines().round_trip();
         const bool will_join =
             waiter.spec->is_joinable() && change.count() > 0 && change < engine.options().pass_limit;

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// The queues of this process, one for each list of resources: it moves their waiters, and wakes them.
+// The queues of this process, one for each list of resources. LocalQueues moves and wakes their waiters.
 //
-// Only the waiter at the front asks the nodes. While this process holds the resources none does, because
-// unlock() passes the lease on. Readers and waiters for permits do not exclude each other, so they are
-// invited to ask beside the front until an attempt fails (R56).
+// Only the waiter at the front asks the nodes. While this process holds the resources, no waiter asks,
+// because unlock() passes the lease on. Readers and waiters for permits do not exclude each other, so they
+// are *invited* to ask in parallel with the front until an attempt fails (R56).
 #pragma once
 
 #include <algorithm>
@@ -30,7 +30,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Thread-safe.
+/// Thread-safe, but only the driver may call note_silence().
 class LocalQueues {
    public:
     LocalQueues(Engine& engine, Pools& pools, const Reporter* reporter)
@@ -38,7 +38,7 @@ class LocalQueues {
 
     [[nodiscard]] Pools& pools() const noexcept { return pools_; }
 
-    /// Returns `query(queue)`. If the waiter was passed a lease meanwhile, it sees an empty queue.
+    /// Returns `query(queue)`. If the waiter was passed a lease meanwhile, `query` gets an empty queue.
     template <class Query>
     auto read(const Waiter& waiter, const Query& query) const {
         const Lock lock{mutex_};
@@ -54,7 +54,8 @@ class LocalQueues {
     /// Returns true if the waiter must wait in line.
     [[nodiscard]] bool join(Waiter& waiter) {
         const Lock lock{mutex_};
-        LocalQueue& queue = *(waiter.queue_ = &table_.find_or_add(*waiter.spec));
+        LocalQueue& queue = table_.find_or_add(*waiter.spec);
+        waiter.queue_ = &queue;
         if (queue.wait_list.size() == 0) queue.begin_afresh();
         queue.outage.on_joined(waiter.how.wait_unreachable);
         queue.wait_list.move_to(waiter, WaiterState::in_line);
@@ -69,7 +70,8 @@ class LocalQueues {
         return true;
     }
 
-    /// Takes the lease that the waiter has acquired, if any. Returns that, or the one that it was passed.
+    /// Removes the waiter from its queue. `lease` is the lease that it has acquired, if any. Returns `lease`,
+    /// or the lease that another local call has passed to the waiter.
     [[nodiscard]] LeasePtr leave(Waiter& waiter, LeasePtr lease = nullptr) noexcept {
         Lock lock{mutex_, std::defer_lock};
         if (waiter.state() != WaiterState::outside) lock.lock();
@@ -79,12 +81,16 @@ class LocalQueues {
         if (lease || has_passed(waiter.budget_.last_start(), engine_.now()))
             queue.fairness.set_overloaded(!lease);
         static_cast<void>(dismiss(waiter, /*is_granted=*/static_cast<bool>(lease)));
-        lease || waiter.spec->permits != 0 ? invite(&queue, *waiter.spec, lock) : wake_successor(queue, lock);
+        if (lease || waiter.spec->permits != 0) {
+            invite(&queue, *waiter.spec, lock);
+        } else {
+            wake_successor(queue, lock);
+        }
         return lease;
     }
 
     /// Blocks the calling thread outside the engine, so that passing it a lease costs about as much as a
-    /// mutex. It returns once the waiter is not in line, its timer is due, or it may have to drive.
+    /// mutex. Returns once the waiter is not in line, is cancelled or due, or the thread may have to drive.
     void block_in_line(Waiter& waiter) {
         if (has_no_blocking_) return;
         const auto has_moved = [&] { return waiter.state() != WaiterState::in_line; };
@@ -115,23 +121,25 @@ class LocalQueues {
         for (const auto& entry : table_.all()) entry.second.wait_list.for_each(unpark);
     }
 
-    /// Returns null once the waiter is not in line. Otherwise it must await the result, and call again.
+    /// Returns null once the waiter is not in line. Otherwise await the result, and call this again.
     [[nodiscard]] SuspendedPtr advance_or_suspend(Waiter& waiter, bool has_checked_silence) {
         const Lock lock{mutex_};
-        return waiter.wakeup_.suspended =
-                   advance(waiter, has_checked_silence) ? nullptr : make_ref<Suspended>(waiter.wakes_at_);
+        const bool has_advanced = advance(waiter, has_checked_silence);
+        waiter.wakeup_.suspended = has_advanced ? nullptr : make_ref<Suspended>(waiter.wakes_at_);
+        return waiter.wakeup_.suspended;
     }
 
     // ---- around an attempt -------------------------------------------------------------------------
 
-    /// From now on the front may be invited.
+    /// If the waiter is the front, marks it as idle, so that it may be invited.
     void set_idle(Waiter& waiter) {
         const Lock lock{mutex_};
         if (waiter.state() == WaiterState::front)
             waiter.queue_->wait_list.move_to(waiter, WaiterState::front_idle);
     }
 
-    /// Returns a waiter to its old place in line, unless it rightly has the front or is invited.
+    /// Moves the waiter back to its old place in line. Returns false, and does nothing, if the waiter is
+    /// invited, or is at the front and not outranked.
     bool return_to_line(Waiter& waiter) {
         Lock lock{mutex_};
         WaitList& wait_list = waiter.queue_->wait_list;
@@ -139,8 +147,11 @@ class LocalQueues {
             (waiter.is_at_front() && !wait_list.is_front_outranked()))
             return false;
         wait_list.move_to(waiter, WaiterState::in_line);
-        wait_list.is_front_outranked() ? wake(*wait_list.front(), lock)
-                                       : wake_successor(*waiter.queue_, lock);
+        if (wait_list.is_front_outranked()) {
+            wake(*wait_list.front(), lock);
+        } else {
+            wake_successor(*waiter.queue_, lock);
+        }
         return true;
     }
 
@@ -159,7 +170,7 @@ class LocalQueues {
         co_return verdict;
     }
 
-    /// Ends a rest. Returns the head starts that keep the waiter from an attempt.
+    /// Undoes set_idle(). Returns the head starts that the waiter must respect before it makes an attempt.
     [[nodiscard]] HeadStarts end_idle(Waiter& waiter) {
         const Lock lock{mutex_};
         LocalQueue& queue = *waiter.queue_;
@@ -183,14 +194,14 @@ class LocalQueues {
         wake_successor(*waiter.queue_, lock);
     }
 
-    /// `failure` is null after a grant. After a failure, only the front asks.
+    /// `failure` is null after a grant. After a failure, no more waiters are invited.
     void end_attempt(Waiter& waiter, const Failure* failure, std::chrono::nanoseconds took) {
         const Lock lock{mutex_};
         LocalQueue& queue = *waiter.queue_;
         if (failure != nullptr) queue.is_open = false;
         queue.note_attempt(took, engine_.deadlines().round_trip());
         if (failure == nullptr || *failure == errc::unreachable || *failure == errc::cancelled) return;
-        // A round that seems longer than an attempt may take was read late.
+        // If `took` exceeds attempt_time, this process was only late in reading the replies.
         waiter.budget_.attempt_estimate =
             std::min(std::max(took, queue.attempt_estimate), waiter.budget_.attempt_time);
         queue.outage.on_answer();
@@ -206,7 +217,8 @@ class LocalQueues {
         wake_successor(*waiter.queue_, lock);
     }
 
-    /// No quorum has answered since `since`. Wakes all waiters, whose deadlines depend on that. Driver only.
+    /// Records that no quorum has answered since `since`. If that begins an outage, wakes the front and the
+    /// waiters in line, because their deadlines change. Driver only.
     void note_silence(const Waiter& waiter, TimePoint since) {
         REDLOCK_ASSERT(engine_.is_driver());
         const Lock lock{mutex_};
@@ -230,7 +242,7 @@ class LocalQueues {
 
     // ---- readers -----------------------------------------------------------------------------------
 
-    /// Returns a lease in a reader group of this process, or null. A new call has no waiter yet.
+    /// Returns a lease in a reader group of this process, or null. A new call passes no `waiter`.
     [[nodiscard]] LeasePtr join_group(const LockSpecPtr& spec, std::chrono::milliseconds ttl,
                                       const Waiter* waiter = nullptr) {
         if (!spec->is_joinable() || table_.empty()) return nullptr;
@@ -245,15 +257,15 @@ class LocalQueues {
         LocalQueue& queue = table_.find_or_add(*lease->spec);
         queue.note_grant(lease);
         invite(&queue, *lease->spec, lock);
-    } catch (const std::bad_alloc&) {  // they ask the nodes
+    } catch (const std::bad_alloc&) {  // the other readers then ask the nodes
     }
 
     // ---- the end of a lease ------------------------------------------------------------------------
 
     /// Passes the lease on to the next local waiter, without a message. Returns false if it must be released.
     ///
-    /// Of two threads that alternate, one unlocks while the other is still on its way back into the line. A
-    /// short wait for it saves a round trip or two.
+    /// If two threads alternate, one unlocks before the other has joined the queue again. So this function
+    /// waits briefly for a waiter, which saves a round trip or two.
     [[nodiscard]] bool pass_on(Lease& lease, bool may_sleep) {
         if (table_.empty() || !lease.spec->is_passable()) return false;
         Lock lock{mutex_};
@@ -283,7 +295,7 @@ class LocalQueues {
         ++queue->passes;
         queue->held = next->passed_;
         const Wakeup wakeup = dismiss(*next, /*is_granted=*/true);
-        wake_successor(*queue, lock);  // it may not know when this lease ends
+        wake_successor(*queue, lock);  // the successor may not know when this lease ends
         wakeup.notify(engine_);
         return true;
     }
@@ -317,8 +329,8 @@ class LocalQueues {
     } catch (const std::bad_alloc&) {  // the rivals get no head start
     }
 
-    /// The lease may end sooner than the next waiter expects. If it has become a reader's, that waiter must
-    /// enlist, to keep new readers out.
+    /// Wakes the next waiter, because the lease may end sooner than it expects. If the holder has become a
+    /// reader, that waiter must enlist, to keep new readers out.
     void on_lease_cut_short(const LockSpec& spec, const Grant& grant) {
         if (table_.empty()) return;
         Lock lock{mutex_};
@@ -338,7 +350,7 @@ class LocalQueues {
    private:
     using Lock = std::unique_lock<std::mutex>;
 
-    // The rest requires the mutex. A function that takes the lock unlocks it.
+    // The functions below require the mutex. Those with a `Lock&` parameter may return with it unlocked.
 
     /// Moves the waiter to the front if it is next. If it stays in line, sets its timer and returns false.
     [[nodiscard]] bool advance(Waiter& waiter, bool has_checked_silence = false) {
@@ -362,7 +374,7 @@ class LocalQueues {
         return false;
     }
 
-    /// Returns how to wake the waiter, which may be gone by then.
+    /// Removes the waiter from its queue. Returns a copy of its Wakeup, because it may be destroyed at once.
     [[nodiscard]] Wakeup dismiss(Waiter& waiter, bool is_granted) noexcept {
         LocalQueue& queue = *std::exchange(waiter.queue_, nullptr);
         if (is_granted) queue.wait_list.on_granted(waiter, engine_.deadlines().round_trip());
@@ -372,7 +384,7 @@ class LocalQueues {
         return wakeup;
     }
 
-    /// Returns true if the waiters hold back until the release is answered.
+    /// Returns true if the waiters must wait for the reply to the release.
     [[nodiscard]] bool note_release(LocalQueue& queue, const Lease& lease) noexcept try {
         const LockSpec& spec = *lease.spec;
         const Waiter* const next =
@@ -385,7 +397,8 @@ class LocalQueues {
             const bool was_passed_on = lease.origin == Origin::passed_on && !next->spec->only_reads();
             was_long = was_passed_on || held > tuning::long_lease * lease.grant->took;
             ends_streak = queue.gaps.on_release(held, next->spec->permits, was_passed_on, engine_.options());
-            // A front that is in an attempt would take a permit back much later than the gap ends.
+            // Leave no permit to pollers while the front is in an attempt: it would take the permit back long
+            // after the gap has ended.
             if (ends_streak && spec.pool && queue.gaps.due().count() > 0 &&
                 next->state() != WaiterState::front)
                 pools_.leave_to_pollers(spec);
@@ -410,17 +423,18 @@ class LocalQueues {
         LeasePtr lease = queue.shared->join(spec, ttl, engine_.now(), engine_.options());
         if (lease && reporter_) reporter_->count_as_held(*lease);
         return lease;
-    } catch (const std::bad_alloc&) {  // it asks the nodes
+    } catch (const std::bad_alloc&) {  // the reader then asks the nodes
         return nullptr;
     }
 
-    /// Something has become free. A permit goes to an idle waiter, unless the front must leave it to others.
+    /// Call it after a release. Invites an idle waiter if a permit is free and not left to others. Otherwise
+    /// wakes the front or its successor.
     void offer(LocalQueue& queue, const LockSpec& released, Lock& lock) noexcept {
         queue.is_open = true;
         const Waiter* const idle = released.pool ? queue.wait_list.first_idle() : nullptr;
         if (idle != nullptr && queue.has_room(*idle, engine_, pools_)) return invite(&queue, released, lock);
-        queue.wait_list.front() != nullptr ? wake(*queue.wait_list.front(), lock)
-                                           : wake_successor(queue, lock);
+        if (queue.wait_list.front() != nullptr) return wake(*queue.wait_list.front(), lock);
+        wake_successor(queue, lock);
     }
 
     /// Lets the idle waiters join a reader group or ask beside the front, in order and while there is room.
@@ -444,7 +458,7 @@ class LocalQueues {
         }
     }
 
-    /// Call it when the line has changed. It also erases a queue that is unused.
+    /// Call it when the wait list has changed. It also erases the queue if that is unused.
     void wake_successor(LocalQueue& queue, Lock& lock) noexcept {
         const Waiter* const next = queue.wait_list.successor();
         const auto held_until = next != nullptr ? queue.held_until(*next, engine_.now()) : std::nullopt;
@@ -470,7 +484,7 @@ class LocalQueues {
     ParkingLot parking_lot_;
     Spinner spinner_;
     std::atomic<bool> has_no_blocking_{false};
-    NextEvent arrival_;  ///< of a waiter in any queue
+    NextEvent arrival_;  ///< signalled when a waiter has to wait in line, in any queue
 };
 
 }}}  // namespace redlock::detail

@@ -42,11 +42,11 @@ class QueueEntry {
    public:
     explicit QueueEntry(Waiter& waiter) : waiter_{waiter} {}
 
-    /// Returns how many nodes have notified it since it enlisted.
+    /// Returns how many nodes have notified the waiter since it enlisted.
     [[nodiscard]] std::size_t notices() const noexcept { return notified_by_.size(); }
     /// Returns the permit that the nodes have named as free.
     [[nodiscard]] std::optional<std::size_t> permit() const noexcept { return permit_; }
-    /// Returns why it could not enlist, per node.
+    /// Returns why the waiter could not enlist, per node.
     [[nodiscard]] const std::vector<std::string>& refusals() const noexcept { return refusals_; }
 
    private:
@@ -54,33 +54,33 @@ class QueueEntry {
     friend class NodeQueue;
 
     Waiter& waiter_;
-    std::uint64_t number_ = 0;  ///< names it in the queues; 0 if it is not enlisted
+    std::uint64_t number_ = 0;  ///< names the waiter in the queues; 0 if it is not enlisted
     std::vector<std::size_t> notified_by_;
     std::optional<std::size_t> permit_;
     std::vector<std::string> refusals_;
-    std::optional<QueueReport> report_;  ///< the last about a holder, unless a notice came since
-    unsigned quick_attempts_ = 0;        ///< since it last met a holder
+    std::optional<QueueReport> report_;  ///< the last report of a holder; a notice clears it
+    unsigned quick_attempts_ = 0;        ///< attempts without a delay since it last met a holder
     unsigned misses_ = 0;                ///< counts the notices that it may have come too late for
-    std::chrono::nanoseconds interval_ = tuning::first_interval;  ///< until it checks again without a notice
+    std::chrono::nanoseconds interval_ = tuning::first_interval;  ///< between checks, if no notice comes
 };
 
-/// What an enlist has found. Behind a `head_start`, the waiter is queued although something may be free.
+/// What an enlist has found. `head_start` means that the waiter is queued although something may be free.
 enum class Found : std::uint8_t { holder, head_start, free, no_queue };
 
 struct Enlisted {
     Found found = Found::no_queue;
-    TimePoint check_at;  ///< when to go on without a notice
+    TimePoint check_at;  ///< when the waiter continues if no notice comes
 };
 
-/// Driver only.
+/// Driver only, except that any thread may call delist() for an entry that is not enlisted.
 template <class = Lazy>
 class NodeQueue {
    public:
     NodeQueue(Engine& engine, LocalQueues& queues, LeaseEvents& events, const Reporter* reporter)
         : engine_{engine}, queues_{queues}, events_{events}, reporter_{reporter} {}
 
-    /// Adds the waiter to the queues on all nodes, unless something is free that no rival has a head start
-    /// for. `planned` is when it would go on if there were no queues.
+    /// Adds the waiter to the queues on all nodes, unless something is free and no rival has a head start for
+    /// it. `planned` is when the waiter would continue if there were no queues.
     Task<Enlisted> enlist(QueueEntry& own, TimePoint planned) {
         REDLOCK_ASSERT(engine_.is_driver());
         Waiter& waiter = own.waiter_;
@@ -108,10 +108,11 @@ class NodeQueue {
         co_return result;
     }
 
-    /// `failed` is the round that has ended the attempt, if it has failed.
+    /// `failed` is the round in which the attempt failed, or null.
     void on_attempt_ended(QueueEntry& own, const Round* failed) {
         const LockSpec& spec = *own.waiter_.spec;
-        const bool has_missed = own.notices() >= quorum() && own.permit_ < spec.permits;  // or no permit
+        // An empty permit_ compares as less, so a notice that names no permit counts too.
+        const bool has_missed = own.notices() >= quorum() && own.permit_ < spec.permits;
         own.permit_.reset();
         if (failed != nullptr && spec.permits == 0) {
             if (failed->tally.denied() >= quorum()) own.quick_attempts_ = 0;
@@ -170,12 +171,12 @@ class NodeQueue {
         });
     }
 
-    /// The client that takes a gap may notify nobody, so the waiter's checks begin as early as its retries.
+    /// A client that locks during a gap may notify nobody, so the waiter checks as early as it would retry.
     void on_gap(QueueEntry& own) const noexcept {
         own.interval_ = tuning::timer_lateness + engine_.options().retry.base / 2;
     }
 
-    /// Returns the time for up to two attempts.
+    /// Returns a random time of up to two attempts.
     [[nodiscard]] std::chrono::nanoseconds random_rounds(const Waiter& waiter) const {
         const auto time = 2 * engine_.context().random_fraction() * waiter.budget().attempt_estimate;
         return std::chrono::ceil<std::chrono::nanoseconds>(time);
@@ -197,8 +198,8 @@ class NodeQueue {
         return std::max(tuning::long_interval, tuning::polls_per_check * engine_.options().retry.cap);
     }
 
-    /// Builds the round that queues the waiter. It gets a new number each time it rejoins, so that
-    /// a late request to leave cannot remove it.
+    /// Builds the round that queues the waiter. The waiter gets a new number each time it rejoins, so that a
+    /// late delist cannot remove its new entry.
     [[nodiscard]] RoundPtr enlist_round(QueueEntry& own, const HeadStarts& given) {
         const Waiter& waiter = own.waiter_;
         const auto [since_us, gap] = queues_.read(waiter, [&](const LocalQueue& queue) {
@@ -208,15 +209,17 @@ class NodeQueue {
         own.notified_by_.reserve(engine_.size());
         if (own.number_ == 0) {
             auto needed = head_start_for(waiter.budget().attempt_estimate) + gap;
-            // A waiter for several resources has probably found another one held, so it asks ever more
-            // rarely.
+            // After each miss a waiter asks for a longer head start. But one for several resources has
+            // probably found another of them held, so it asks for a head start ever more rarely.
             if (waiter.spec->resources.size() == 1) {
                 needed *= 1U << std::min(own.misses_, tuning::misses_max);
             } else if (!std::has_single_bit(own.misses_ + 1)) {
                 needed = tuning::timer_lateness;
             }
             const auto asked = std::min(ceil<std::chrono::milliseconds>(needed), tuning::long_interval);
-            own.number_ = enlisted_.emplace(waiter_number(++last_serial_, asked), &own).first->first;
+            const std::uint64_t number = waiter_number(++last_serial_, asked);
+            enlisted_.emplace(number, &own);
+            own.number_ = number;
         }
         std::vector<Yielded> yielded;
         for (const HeadStart& each : given) yielded.push_back({each.permit, each.counters});
@@ -230,7 +233,8 @@ class NodeQueue {
     }
 
     [[nodiscard]] Enlisted on_free(QueueEntry& own, TimePoint planned) const {
-        return {Found::free, ++own.quick_attempts_ <= tuning::quick_attempts_max ? engine_.now() : planned};
+        ++own.quick_attempts_;
+        return {Found::free, own.quick_attempts_ <= tuning::quick_attempts_max ? engine_.now() : planned};
     }
 
     [[nodiscard]] Enlisted on_queued(QueueEntry& own, const Round& round, const HeadStarts& given,
@@ -258,8 +262,8 @@ class NodeQueue {
             return on_free(own, planned);
         }
         TimePoint check_at = plan_check(own, report, round.started, planned);
-        // A permit that is free on some nodes may have only the keys of failed attempts on the others, and
-        // their release notifies nobody. So the waiter soon checks again.
+        // If a permit is free on some nodes, its keys on the others may belong to failed attempts, whose
+        // release notifies nobody. So the waiter soon checks again.
         own.quick_attempts_ = found.are_doubtful ? own.quick_attempts_ + 1 : 0;
         if (found.are_doubtful && own.quick_attempts_ <= tuning::quick_attempts_max &&
             !engine_.options().retry.decide) {
@@ -270,13 +274,13 @@ class NodeQueue {
                              : Enlisted{Found::head_start, first_of(check_at, first_end_of(given))};
     }
 
-    /// Returns when to check again: at the end of the holder's lease at the latest. A holder may release
-    /// without notifying, so the waiter also checks earlier: soon at first, then less often, but again while
-    /// the waiters behind it still have time. The retry policy sets the pace instead if it is the user's own,
-    /// or if such holders have been seen.
+    /// Returns when to check again, which is at the end of the holder's lease at the latest. A holder may
+    /// release without notifying, so the waiter also checks earlier, at growing intervals. An interval is
+    /// shortened so that the waiters behind this one still have time. If the user has set
+    /// RetryPolicy::decide, or such a holder was seen, the retry policy replaces the intervals.
     [[nodiscard]] TimePoint plan_check(QueueEntry& own, const QueueReport& report, TimePoint started,
                                        TimePoint planned) const {
-        // PTTL rounds down. The waiters ahead try first; the clamp keeps a wild rank from overflowing.
+        // PTTL rounds down. The waiters ahead try first; the clamp keeps a huge rank from overflowing.
         const auto per_waiter = own.waiter_.budget().attempt_estimate + tuning::timer_lateness;
         const auto stagger = std::clamp<std::int64_t>(report.rank, 0, INT16_MAX) * per_waiter;
         const TimePoint at_end = started + report.free_in + 2 * tuning::timer_lateness + stagger;
@@ -335,7 +339,8 @@ class NodeQueue {
     }
 
     TimePoint keep_listening() {
-        return listens_until_.emplace(engine_.now() + tuning::intervals_kept * tuning::long_interval);
+        listens_until_ = engine_.now() + tuning::intervals_kept * tuning::long_interval;
+        return *listens_until_;
     }
 
     Engine& engine_;

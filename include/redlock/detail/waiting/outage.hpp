@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// For how long the nodes have left the waiters of a local queue without an answer.
+// Tracks how long the nodes have left the waiters of a local queue without an answer.
 #pragma once
 
 #include <algorithm>
@@ -24,7 +24,7 @@ class Outage {
     /// Returns the silence that the least patient waiter accepts.
     [[nodiscard]] std::chrono::milliseconds accepted() const noexcept { return accepted_; }
 
-    /// Returns when the outage ends a call that `began` then, if ever.
+    /// Returns when a call that started at `began` must fail because of the outage, if ever.
     [[nodiscard]] std::optional<TimePoint> deadline_for(
         TimePoint began, std::chrono::milliseconds wait_unreachable) const noexcept {
         if (!since_ || wait_unreachable == endless) return std::nullopt;

@@ -18,10 +18,10 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// The mutex of LocalQueues guards it.
+/// The mutex of LocalQueues guards the table. empty() and has_remembered() need no mutex, so that a process
+/// without waiters never locks it.
 class QueueTable {
    public:
-    /// These two need no mutex, so that a process without waiters never takes it.
     [[nodiscard]] bool empty() const noexcept { return queue_count_.load(std::memory_order_relaxed) == 0; }
     [[nodiscard]] bool has_remembered() const noexcept {
         return has_remembered_.load(std::memory_order_relaxed);

@@ -26,7 +26,7 @@ struct TimeBudget {
     /// The first attempt always gets the full attempt_time.
     [[nodiscard]] TimePoint attempts_end() const { return began + std::max(wait, attempt_time); }
 
-    /// Returns true if the call is no more than a try that may wait in line.
+    /// Returns true if the wait covers at most one attempt. Such a call is like try_lock(), but may queue.
     [[nodiscard]] bool is_short() const noexcept { return wait <= attempt_time; }
 
     /// Returns the last time at which an attempt can start and still be likely to finish within the wait.

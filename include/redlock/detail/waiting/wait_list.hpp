@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The places and the order of the local calls that wait for the same resources (R47).
+// The states and the order of the local calls that wait for the same resources (R47).
 #pragma once
 
 #include <algorithm>
@@ -28,10 +28,10 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return false;
 }
 
-/// Whoever does not only read counts as a writer here.
+/// In this class, a *writer* is any waiter that does not only read.
 class WaitList {
    public:
-    /// The only function that changes a place. A waiter that is moved outside may be gone when this returns.
+    /// Only this function changes a state. A waiter that it moves outside may be destroyed before it returns.
     void move_to(Waiter& waiter, WaiterState to) noexcept {
         const WaiterState from = waiter.state();
         REDLOCK_ASSERT(may_move(from, to) && (from == WaiterState::outside || count(from) > 0));
@@ -42,8 +42,10 @@ class WaitList {
             list.insert_after(from == WaiterState::outside ? list.last() : last_before(list, waiter), waiter);
         if (front_ == &waiter) front_ = nullptr;
         if (to == WaiterState::front || to == WaiterState::front_idle) front_ = &waiter;
-        from == WaiterState::outside ? ++size_ : --counts_[index(from)];
-        to == WaiterState::outside ? --size_ : ++counts_[index(to)];
+        if (from == WaiterState::outside) ++size_;
+        if (from != WaiterState::outside) --counts_[index(from)];
+        if (to == WaiterState::outside) --size_;
+        if (to != WaiterState::outside) ++counts_[index(to)];
         if (reads(waiter) && from == WaiterState::outside) ++reader_count_;
         if (reads(waiter) && to == WaiterState::outside) --reader_count_;
         REDLOCK_ASSERT(count(WaiterState::front) + count(WaiterState::front_idle) ==
@@ -51,8 +53,9 @@ class WaitList {
         waiter.state_.store(to, std::memory_order_release);
     }
 
-    /// Call it before a waiter that has got a lease leaves. If many wait, or if the changes between reading
-    /// and writing could take half of its wait, a phase begins: all of its kind that wait now go next.
+    /// Call it before a waiter leaves with a lease. If many calls wait, or if alternating between readers and
+    /// writers could take half of this waiter's wait, a *phase* begins: all present waiters of its kind
+    /// (readers or writers) go next.
     void on_granted(const Waiter& waiter, std::chrono::nanoseconds round_trip) noexcept {
         if (is_in_phase(waiter) || readers_.empty() || writers_.empty()) return;
         const std::size_t readers = reader_count_ - (reads(waiter) ? 1 : 0);
@@ -86,11 +89,14 @@ class WaitList {
         return find([](const Waiter& /*any*/) { return true; });
     }
 
-    /// Visits the front, and all who are in line.
+    /// Visits the front and the waiters in line, but none in another state.
     template <class Visit>
     void for_each(const Visit& visit) const {
         if (front_ != nullptr) visit(*front_);
-        static_cast<void>(find([&](const Waiter& each) { return visit(each), false; }));
+        static_cast<void>(find([&](const Waiter& each) {
+            visit(each);
+            return false;
+        }));
     }
 
     /// Returns the first waiter that would ask the nodes if it were invited, or null.
@@ -98,8 +104,8 @@ class WaitList {
         return count(WaiterState::front_idle) > 0 ? front_ : next();
     }
 
-    /// Returns the waiter that may step to the front, or null. The invited send first, and a writer also
-    /// waits for their answers.
+    /// Returns the waiter that may move to the front, or null. None may until the invited waiters have sent
+    /// their requests. A waiter for an exclusive lock also waits for their answers.
     [[nodiscard]] Waiter* successor() const noexcept {
         Waiter* const first = front_ == nullptr && count(WaiterState::invited) == 0 ? next() : nullptr;
         return first != nullptr && (beside_front() == 0 || !first->spec->is_exclusive()) ? first : nullptr;
@@ -112,19 +118,19 @@ class WaitList {
         return other != nullptr && rank_of(*other) < rank_of(*front_);
     }
 
-    /// Null stands for a reader that has just arrived.
+    /// Pass null for a reader that has not joined the list.
     [[nodiscard]] bool is_behind_writer(const Waiter* reader) const noexcept {
         if (front_ != nullptr && !reads(*front_)) return true;
         return !writers_.empty() && (reader == nullptr || rank_of(*writers_.first()) < rank_of(*reader));
     }
 
-    /// Returns since when the waiter has waited, for the queues on the nodes.
+    /// Returns the start time that ranks the waiter in the queues on the nodes.
     [[nodiscard]] std::int64_t since_us_of(const Waiter& waiter) const noexcept {
         return is_in_phase(waiter) ? std::min(waiter.since_us, phase_.since_us) : waiter.since_us;
     }
 
    private:
-    /// The readers or the writers up to a ticket. They all count as having arrived with the first.
+    /// All readers, or all writers, with a ticket up to `last`. None of them ranks later than ticket `first`.
     struct Phase {
         bool reads = false;
         std::uint64_t first = 0;
@@ -150,12 +156,12 @@ class WaitList {
         return is_in_phase(waiter) ? std::min(waiter.ticket_, phase_.first) : waiter.ticket_;
     }
 
-    List<Waiter> readers_;  ///< this and the next have those in line, by ticket
-    List<Waiter> writers_;
+    List<Waiter> readers_;  ///< those in line, sorted by ticket
+    List<Waiter> writers_;  ///< those in line, sorted by ticket
     Waiter* front_ = nullptr;
     std::array<std::size_t, static_cast<std::size_t>(WaiterState::outside)> counts_{};
-    std::size_t size_ = 0;  ///< this and the next count all places
-    std::size_t reader_count_ = 0;
+    std::size_t size_ = 0;          ///< the waiters in any state but `outside`
+    std::size_t reader_count_ = 0;  ///< the readers among them
     std::uint64_t last_ticket_ = 0;
     Phase phase_;
 };

@@ -19,13 +19,13 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Where a waiter stands in its process. docs/internals/waiting.md has the picture.
+/// docs/internals/waiting.md shows the transitions.
 enum class WaiterState : std::uint8_t {
     in_line,     ///< it waits for other local calls, which may pass it a lease
-    front,       ///< it deals with the nodes for the whole line
+    front,       ///< it asks the nodes for the whole wait list
     front_idle,  ///< it is at the front, and waits for its next attempt
-    invited,     ///< it may ask beside the front (R56)
-    asking,      ///< it does
+    invited,     ///< it may ask the nodes in parallel with the front (R56)
+    asking,      ///< it was invited, and has begun its attempt
     deciding,    ///< it runs RetryPolicy::decide, which may take long or lock the same resources
     outside,     ///< it has not joined yet, or has left; no other thread uses it
 };
@@ -43,7 +43,7 @@ struct Wakeup {
 
 struct LocalQueue;
 
-/// The mutex of LocalQueues guards what can change.
+/// The mutex of LocalQueues guards the members that can change, unless a comment says otherwise.
 class Waiter {
    public:
     Waiter(LockSpecPtr what, const LockOptions& options, const TimeBudget& time, std::int64_t wall_us,
@@ -60,7 +60,7 @@ class Waiter {
         return state() == WaiterState::front || state() == WaiterState::front_idle;
     }
 
-    /// Only the waiter's own call changes these two, so that call needs no mutex to read them.
+    /// Only the waiter's own call changes its budget and wakeup, so that call needs no mutex to read them.
     [[nodiscard]] const TimeBudget& budget() const noexcept { return budget_; }
     [[nodiscard]] const Wakeup& wakeup() const noexcept { return wakeup_; }
 
@@ -71,7 +71,7 @@ class Waiter {
         return !is_cancelled() && !has_passed(budget_.wait_ends(), now);
     }
 
-    /// Returns for how long the nodes may be silent before it gives up.
+    /// Returns how long the nodes may be silent before the waiter gives up.
     [[nodiscard]] std::chrono::nanoseconds silence_limit() const noexcept {
         return std::max<std::chrono::nanoseconds>(std::min(how.wait_unreachable, max_duration),
                                                   budget_.attempt_time);
@@ -80,18 +80,18 @@ class Waiter {
    private:
     friend class WaitList;  // owns these:
     friend class List<Waiter>;
-    std::atomic<WaiterState> state_{WaiterState::outside};  ///< atomic for a thread that spins on it
+    std::atomic<WaiterState> state_{WaiterState::outside};  ///< atomic, so it can be read without the mutex
     std::uint64_t ticket_ = 0;                              ///< its order of arrival
     Waiter* previous = nullptr;  // NOLINT(readability-identifier-naming): List names it
     Waiter* next = nullptr;      // NOLINT(readability-identifier-naming)
 
     friend class LocalQueues;  // owns these:
     TimeBudget budget_;
-    LocalQueue* queue_ = nullptr;  ///< null while it is outside
-    LeasePtr passed_;              ///< what another local call has given it
+    LocalQueue* queue_ = nullptr;  ///< null in the state `outside`
+    LeasePtr passed_;              ///< the lease that it got from another local call
     Wakeup wakeup_;
-    TimePoint wakes_at_;     ///< when it wakes by itself, if in line
-    bool is_woken_ = false;  ///< a local release came while it was awake, so it skips its next pause
+    TimePoint wakes_at_;     ///< when its timer is due, while it is in line
+    bool is_woken_ = false;  ///< it was woken while not suspended, so it skips its next pause
     bool may_spin_ = false;  ///< a lease may come soon; only its own call uses this
 };
 

@@ -60,7 +60,7 @@ class Waiting {
             }
         }
         Result<LeasePtr> result = co_await contend(wait);
-        // It may have been passed a lease up to this point.
+        // The waiter may have been passed a lease at any time until now.
         if (LeasePtr lease = queues_.leave(waiter, result ? *result : nullptr)) co_return lease;
         Failure failure = std::move(result).error();
         failure.add_details(wait.entry.refusals());
@@ -71,12 +71,13 @@ class Waiting {
     /// What a step returns: the result of the call, or nothing if the call goes on.
     using Step = std::optional<Result<LeasePtr>>;
 
-    /// What only the waiting call itself knows.
+    /// What a waiting call keeps between its steps.
     struct Wait {
         Waiter& waiter;
         FailureTracker failures;
         QueueEntry entry;
-        /// Until it has queued, yielded or failed, an attempt gets its full time, even if `wait` is shorter.
+        /// Set once the call has queued, yielded or failed. Until then an attempt gets its full time, even if
+        /// `wait` is shorter.
         bool has_waited = false;
         ArbiterChoice arbiter{};
     };
@@ -85,13 +86,13 @@ class Waiting {
         if (!std::exchange(wait.has_waited, true) && reporter_) reporter_->on_waiting(wait.waiter.spec);
     }
 
-    /// If an exception ended the wait, the waiter may have a lease that nobody collects. That is released.
+    /// If an exception ended the wait, the waiter may have been passed a lease. This releases that lease.
     void end(Wait& wait) noexcept {
         if (const LeasePtr lease = queues_.leave(wait.waiter)) events_.on_lease_unclaimed(lease);
         if (wait.has_waited && reporter_) reporter_->on_wait_ended();
     }
 
-    /// Makes attempts until the call has a result. That is null if the waiter was passed a lease.
+    /// Makes attempts until the call has a result. The result is a null lease if the waiter was passed one.
     Task<Result<LeasePtr>> contend(Wait& wait) {
         const ScopeExit delist{[this, &wait] { node_queue_.delist(wait.entry); }};
         Step step;
@@ -104,7 +105,7 @@ class Waiting {
         co_return *std::move(step);
     }
 
-    /// A waiter that `has_queued` and is left without time for an attempt starts none (R55).
+    /// If the waiter `has_queued` and has no time left for an attempt, the call fails without one (R55).
     Task<Step> wait_in_line(Wait& wait, bool has_queued) {
         const TimeBudget& budget = wait.waiter.budget();
         bool has_checked_silence = false;
@@ -147,7 +148,8 @@ class Waiting {
         }
     }
 
-    /// Waits for the release's reply, and for the rival's attempt, which an enlist would delay. Then enlists.
+    /// Waits for the reply to the release, and then enlists. In between it leaves the rival time for an
+    /// attempt, which an enlist would delay.
     Task<Found> yield_to_rivals(Wait& wait, const HeadStarts& given) {
         const TimeBudget& budget = wait.waiter.budget();
         mark_as_waiting(wait);
@@ -261,7 +263,7 @@ class Waiting {
         wait.failures.note_failure(std::move(failure));
     }
 
-    /// Takes a delay from the retry policy, and spends it in the queues if the resources are held.
+    /// Gets a delay from the retry policy. If the resources are held, waits in the queues on the nodes.
     Task<Step> wait_for_next_attempt(Wait& wait) {
         Waiter& waiter = wait.waiter;
         const TimeBudget& budget = waiter.budget();
@@ -291,7 +293,8 @@ class Waiting {
             queues_.set_idle(waiter);
             Enlisted enlisted{Found::no_queue, planned};
             if (failure == errc::contended) enlisted = co_await node_queue_.enlist(wait.entry, planned);
-            // In step with a busy holder, it would find it held at each attempt and free at each enlist.
+            // Pause at random, or the waiter could stay in step with a busy holder: each attempt would find
+            // the resource held, and each enlist would find it free.
             if (enlisted.found == Found::free && made > tuning::misses_max)
                 enlisted.check_at = first_of(planned, enlisted.check_at + node_queue_.random_rounds(waiter));
             co_await pause(wait, *first_of(enlisted.check_at, wait.failures.unreachable_at()));
