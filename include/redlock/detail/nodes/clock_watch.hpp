@@ -17,19 +17,18 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// The size of a jump of a node's wall clock, and when we noticed it.
 struct ClockJump {
     std::chrono::microseconds by{0};  ///< the midpoint of the possible range; negative if it went back
     TimePoint noticed{};
     bool is_of_another_server = false;  ///< a failover brought in another machine with its own clock
 };
 
-/// Compares a node's replies to TIME with our lease clock. A step of our own wall clock is no jump.
+/// Compares a node's replies to TIME with our LeaseClock, which a step of our own wall clock does not affect.
 ///
-/// The node reads its clock between our send and our read, so each reply bounds its time at one moment of
-/// ours. Between replies the bounds advance by the elapsed time, and widen by the allowed drift. A reply
-/// outside them is a jump, so a slow reply is only less precise. If the readings of our clock differ, as
-/// after a system suspend, the bounds cover both.
+/// The node reads its clock between our send and our read, so each reply gives a range for the node's time.
+/// Between replies the range advances by the elapsed time, and widens by the allowed drift. Only a reply
+/// outside the range is a jump, so a slow reply is just less precise. If the two readings of our TimePoint
+/// disagree, as after a system suspend, the range covers both.
 class ClockWatch {
    public:
     /// Returns true if it is time to ask again: once a second, or ten minutes after a permanent refusal, and
@@ -80,8 +79,7 @@ class ClockWatch {
         const std::int64_t behind_us = expected.least - heard.most - floor_us;
         const bool is_jump = ahead_us > 0 || behind_us > 0;
         const Bounds both{std::max(heard.least, expected.least), std::min(heard.most, expected.most)};
-        // The floor applies once, not once per reply, so a clock that leaves the bounds in small steps also
-        // counts as a jump.
+        // drift_floor applies once, not once per reply, so many small steps also add up to a jump.
         known_ = {is_jump ? heard : both.most < both.least ? expected : both, read};
         if (!is_jump) return std::nullopt;
         // One second back may be a leap second. That only lengthens ttls, which does not harm a holder.
@@ -93,18 +91,17 @@ class ClockWatch {
         return last_jump_;
     }
 
-    /// Returns an upper bound on the sum of all jumps, in either direction. They made keys expire early or
-    /// late.
+    /// Returns an upper bound on the sum of all jumps, forward or back: how early or late keys may expire.
     [[nodiscard]] std::chrono::microseconds jumped() const noexcept {
         return std::chrono::microseconds{jumped_us_};
     }
     [[nodiscard]] const std::optional<ClockJump>& last_jump() const noexcept { return last_jump_; }
 
-    /// Returns the node's wall clock minus ours: of all values that its replies allow, the nearest to zero.
+    /// Returns the node's wall clock minus ours. Of the possible offsets, it picks the one nearest to zero.
     [[nodiscard]] std::chrono::microseconds certain_offset(const ClockBase& clock,
                                                            const Options& options) const {
         if (!known_) return {};
-        // In this order, a pause of the thread only widens the range.
+        // With the clocks read in this order, a pause of this thread only widens the range.
         const std::int64_t least = moved(known_->bounds, known_->at, clock.now(), options).least;
         const std::int64_t ours = clock.wall_us();
         const std::int64_t most = moved(known_->bounds, known_->at, clock.now(), options).most;
@@ -112,7 +109,7 @@ class ClockWatch {
     }
 
    private:
-    /// Bounds the node's time at one moment of ours.
+    /// The range of the node's time at one instant of our clock, in microseconds since 1970.
     struct Bounds {
         std::int64_t least = 0;
         std::int64_t most = 0;

@@ -15,7 +15,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// Driver only.
 class Closing {
    public:
-    /// Nodes that have missed a release get a connect at once, whatever their reconnect delay is.
+    /// Cancels the reconnect delay of each disconnected node that still needs a release.
     Closing(Nodes& nodes, TransportBase& transport, std::chrono::nanoseconds silence_limit)
         : nodes_{nodes}, transport_{transport}, silence_limit_{silence_limit} {
         for (std::size_t i = 0; i < transport_.size(); ++i) {
@@ -30,7 +30,7 @@ class Closing {
         }
     }
 
-    /// Returns true if releases lack a quorum, and may still get one.
+    /// Returns true if the releases have not reached a quorum yet, but still can.
     [[nodiscard]] bool awaits_quorum() const {
         std::size_t done = 0;
         std::size_t awaited = 0;
@@ -42,8 +42,8 @@ class Closing {
         return done < quorum && done + awaited >= quorum;
     }
 
-    /// Returns true if a node that is not known to hang has work left. Closing its socket could drop
-    /// releases, and their keys would cost the next holder that node.
+    /// Returns true if a node has work left and is not known to hang. Closing its socket could drop releases,
+    /// and the remaining keys would deny the next holder that node's vote.
     [[nodiscard]] bool awaits_healthy_node() const {
         for (std::size_t i = 0; i < transport_.size(); ++i) {
             const Node& node = nodes_[i];
@@ -54,7 +54,7 @@ class Closing {
         return false;
     }
 
-    /// Call it before each turn, because a reply ends the limit.
+    /// Call this before each turn of the driver, because any reply resets the silence limit.
     void limit_silence() {
         for (std::size_t i = 0; i < transport_.size(); ++i) nodes_[i].limit_silence(silence_limit_);
     }
@@ -66,7 +66,7 @@ class Closing {
                (node.in_flight.releases() + node.unsent.releases()).count > 0;
     }
 
-    /// Returns true if the node has just refused a connection or a release. A missing route may return.
+    /// Returns true if the node has just refused a connection or a release. "No route" may be temporary.
     [[nodiscard]] bool refuses(std::size_t i) const {
         const Node& node = nodes_[i];
         if (node.is_up) return node.pending_releases.are_paused();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What every part of one Redlock may use.
+// The state that all parts of one Redlock share.
 #pragma once
 
 #include <array>
@@ -17,7 +17,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Holds the options and the two seams. It outlives all parts. Thread-safe, except as TransportBase says.
+/// Outlives all parts that use it. Thread-safe, but the transport has its own rules: see TransportBase.
 class Context {
    public:
     Context(std::unique_ptr<TransportBase> transport, std::unique_ptr<const ClockBase> clock, Options options)

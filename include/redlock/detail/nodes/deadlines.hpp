@@ -24,9 +24,9 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// A call gives its round a limit, which allows for the farthest node. The round then waits only as long as
-/// the nearest quorum may need, unless prolong() finds a reason for more. Once a quorum has answered, the
-/// others get what healthy nodes need.
+/// A call gives its round a limit that allows for the farthest node. The round then waits only as long as the
+/// nearest quorum may need, unless prolong() gives it more time. Once a quorum has answered, the round waits
+/// for the other nodes only as long as healthy nodes need.
 class Deadlines {
    public:
     Deadlines(const Context& context, const std::vector<Node>& nodes, NodesEvents& events)
@@ -55,8 +55,8 @@ class Deadlines {
         return patience.round_time(to_farthest_.load(std::memory_order_relaxed), options());
     }
 
-    /// Returns the least time in which an attempt of this many rounds can succeed: with an arbiter and a
-    /// commit, or for a permit, after it has met contenders twice.
+    /// Returns the time that an attempt of this many rounds needs. That allows for an arbiter and a commit
+    /// or, if the attempt is for a permit, for meeting contenders twice.
     [[nodiscard]] std::chrono::nanoseconds attempt_time(int rounds, Patience patience) const noexcept {
         return std::clamp<std::chrono::nanoseconds>(
             (2 * rounds + 1) * to_farthest_.load(std::memory_order_relaxed), rounds * options().node_timeout,
@@ -65,8 +65,8 @@ class Deadlines {
 
     // ---- for the driver ----------------------------------------------------------------------------
 
-    /// Returns true if the round that has just ended spent much of its time in a queue. The node that has
-    /// decided it sets the measure, so it does not matter which nodes make the quorum (R53).
+    /// Returns true if the round that has just ended spent much of its time in a queue. The baseline is the
+    /// round trip of the node that decided the round, so it is right for any quorum (R53).
     [[nodiscard]] bool has_queued() const noexcept { return has_queued_; }
     void on_answer(std::size_t i, std::chrono::nanoseconds took) noexcept {
         has_queued_ =
@@ -85,11 +85,11 @@ class Deadlines {
         to_farthest_.store(trips[trips.size() - 1], std::memory_order_relaxed);
     }
 
-    /// The transport has just tried to write the round's request. The round gets back the time that this
-    /// process has taken until then (R67).
+    /// Call this when the transport has tried to write the round's request. It postpones the deadline by the
+    /// time that this process took until then (R67).
     ///
-    /// If this process was paused before it even made the round, only the part of the pause beyond the limit
-    /// is known. The round gets that much, up to a round time.
+    /// If this process was paused before it created the round, we know only how far the pause overran the
+    /// round's limit. The round then gets that much time to wait, up to one round time.
     void on_written(Round& round, TimePoint now) {
         if (round.decided) return;
         auto own = std::max(time_until(now, round.asked_at), std::chrono::nanoseconds{0});
@@ -97,12 +97,12 @@ class Deadlines {
         if (const auto beyond = time_until(round.asked_at, round.limit); beyond.count() > 0 && round.patience)
             own += beyond + std::min(beyond, round_time(*round.patience));
         round.limit = round.limit + own;
-        round.deadline = round.deadline + own;  // its timer moves only if it fires
+        round.deadline = round.deadline + own;  // the timer is rescheduled only when it fires
     }
 
-    /// Call it when the round has gone to all nodes, and when one of them has failed. If no quorum can be
-    /// expected to answer, the round gets just enough to notice a recovery. So only the first calls of an
-    /// outage wait long. No round trip counts as less than `least_trip`.
+    /// Sets how long the round waits for a quorum. Call this after sending the round, and when a node fails.
+    /// If no quorum is likely to answer, the round waits just long enough to notice a recovery, so only the
+    /// first calls of an outage wait long. Round trips below `least_trip` count as `least_trip`.
     void wait_for_quorum(Round& round, std::chrono::nanoseconds least_trip = {}) {
         const bool follows_quorum = round.command.kind() == Command::Kind::commit;
         if (!may_be_shortened(round) || follows_quorum || round.tally.answered() >= quorum()) return;
@@ -120,15 +120,15 @@ class Deadlines {
         events_.on_new_deadline(round, first_of(round.limit, round.timed_from() + patience));
     }
 
-    /// Makes the round due once healthy nodes have answered. wait_for_quorum() gives it the rest back.
+    /// Shortens the deadline to one round time, for an early review. wait_for_quorum() undoes that.
     void review_early(Round& round) {
         if (!may_be_shortened(round)) return;
         events_.on_new_deadline(round,
                                 first_of(round.deadline, round.timed_from() + round_time(*round.patience)));
     }
 
-    /// The round's deadline has come. If no quorum has answered, it gets the patience that was learned, or
-    /// the time to repeat its request on a new connection.
+    /// Call this at the round's deadline. If no quorum has answered, the round gets the time to repeat its
+    /// request on a new connection, or else the longer timeout that slow_quorum has learned.
     void prolong(Round& round, TimePoint now) {
         if (!round.patience || round.arbiter || round.tally.answered() >= quorum()) return;
         const auto is_repeated = [](const Ballot& ballot) {
@@ -142,7 +142,7 @@ class Deadlines {
         if (slow_quorum.round_trip().count() > 0) wait_for_quorum(round, slow_quorum.round_trip());
     }
 
-    /// A quorum has said yes or no, but that may not decide the round.
+    /// Limits the wait for the other nodes once a quorum has answered, which may not decide the round.
     void wait_for_others(Round& round, TimePoint now) {
         if (!may_be_shortened(round)) return;
         const auto enough = std::max<std::chrono::nanoseconds>(
@@ -150,7 +150,7 @@ class Deadlines {
         events_.on_new_deadline(round, first_of(round.limit, round.timed_from() + enough));
     }
 
-    /// Says what to do if connected nodes were too slow for the round. Returns an empty string otherwise.
+    /// Returns advice for the user if connected nodes were too slow for the round, or else an empty string.
     [[nodiscard]] std::string advice_on(const Round& round) const {
         std::size_t answered = round.tally.answered();
         if (round.verdict != Verdict::timed_out || !round.patience || answered >= quorum()) return {};
@@ -176,7 +176,7 @@ class Deadlines {
         return round.patience && !round.decided && round.limit - round.timed_from() > options().node_timeout;
     }
 
-    /// A round that has used up neither its patience nor its limit was one of an outage.
+    /// If the round used up neither its patience nor its limit, wait_for_quorum() assumed an outage.
     [[nodiscard]] LimitedBy limited_by(const Round& round) const noexcept {
         const Patience& patience = *round.patience;
         const auto waited = std::chrono::ceil<std::chrono::milliseconds>(round.deadline - round.timed_from());

@@ -26,24 +26,22 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return run_id.empty() ? 0 : hash_of(run_id);
 }
 
-/// If two nodes lead to one server, one of them gets this instead of a vote (R24).
+/// If two nodes lead to the same server, one of them fails with this fault instead of voting (R24).
 inline constexpr Fault same_server{Vote::refused, "it is the same server as another node",
                                    Cause::same_server};
 
 /// A grant does not count if the INFO that follows it fails (R25).
 inline constexpr Fault role_unconfirmed{Vote::refused, "it did not confirm its role; is INFO permitted?"};
 
-/// Returns the length of the quarantine, or 0 if there is none.
 [[nodiscard]] inline std::chrono::milliseconds quarantine_of(const Options& options) noexcept {
     return options.restart_quarantine.value_or(std::chrono::milliseconds{0});
 }
 
-/// Returns true if a node must give its run_id in order to vote.
 [[nodiscard]] inline bool needs_run_id(const Options& options) noexcept {
     return quarantine_of(options).count() > 0;
 }
 
-/// The reasons for a quarantine without end.
+/// The reasons for a quarantine that never ends.
 inline constexpr std::string_view no_run_id =
     "it does not say when it started; is INFO permitted? If INFO has no run_id, it votes only with "
     "restart_quarantine = 0";
@@ -55,7 +53,7 @@ inline constexpr std::string_view no_history =
 struct Quarantine {
     std::string_view reason;
     std::chrono::nanoseconds left{0};  ///< the time until it votes again; 0 if waiting does not help
-    bool is_for_mark = false;          ///< the next logins may end it, see Nodes::settle_marks()
+    bool is_for_mark = false;          ///< other nodes' logins may end it, see Nodes::settle_marks()
 
     [[nodiscard]] std::string text() const {
         if (left.count() <= 0) return std::string{reason};
@@ -82,8 +80,8 @@ class Eligibility {
         note_mark(info, quarantine, now);
         if (info.promotion && info.run_id == run_id_) on_promotion(*info.promotion, quarantine, now);
         if (is_unknown_ || (info.run_id == run_id_ && history == history_)) return;
-        // Uptime is wall-clock time: it counts only for the first server seen at this node. In a cluster it
-        // is the age of the mark, and always counts, or each idle client would pay for every past failover.
+        // Uptime is wall-clock time, so it counts only for the first server seen at this node. A cluster's
+        // uptime (the age of its mark) always counts, or each idle client would sit out every past failover.
         const bool is_first = run_id_.empty();
         quarantined_until_ = now + (is_first || is_slot_ ? rest_of(quarantine, info.uptime) : quarantine);
         const bool may_be_recent = !is_first || (info.was_promoted && !is_replaceable_);
@@ -108,9 +106,9 @@ class Eligibility {
         ++quarantines_;
     }
 
-    /// Returns true if this node has logged in, and gives no sign that marks were in use before `other` got
-    /// its mark, or only long after (R43). A restart explains this node's young mark, but not that of an old
-    /// server.
+    /// Returns true if this node has logged in, and either got its mark within 5 s of `other`, or one of the
+    /// two keeps no mark (R43). If only this node is in quarantine, its mark is no evidence: a restart
+    /// explains why this mark is young, but not why the mark of an old server is.
     [[nodiscard]] bool was_marked_with(const Eligibility& other, TimePoint now) const {
         constexpr std::chrono::seconds together{5};
         if (run_id_.empty()) return false;
@@ -118,10 +116,10 @@ class Eligibility {
         if (!is_no_later(quarantined_until_, now) && is_no_later(other.quarantined_until_, now)) return false;
         return *marked_at_ - *other.marked_at_ <= together && *other.marked_at_ - *marked_at_ <= together;
     }
-    /// The mark is young only because no client kept marks before, so the uptime alone counts.
+    /// Call this if the mark is young only because no client kept marks before. Then only the uptime counts.
     void excuse_mark() noexcept { unmarked_until_.reset(); }
 
-    /// Returns the latest time at which the current server can have taken the node's place.
+    /// Returns a time since which the current server has certainly been this node's server.
     [[nodiscard]] TimePoint present_since() const noexcept { return present_since_; }
 
     /// See NodeInfo::is_identified.
@@ -149,9 +147,9 @@ class Eligibility {
         return traits.obeys_quarantine || (traits.makes_keys && !is_identified_);
     }
 
-    /// Returns why the node must not give fencing tokens or grant an acquire, if it must not. Reads the clock
-    /// only if a quarantine is configured. A quarantine ends only when every reading of the clock says so,
-    /// because other clocks measure the keys' ttl.
+    /// Returns the quarantine, if any, that keeps the node from granting acquires and fencing tokens. Reads
+    /// the clock only if a quarantine is configured. A quarantine ends only when both readings of our clock
+    /// say so, because the keys' ttl runs on other clocks.
     [[nodiscard]] std::optional<Quarantine> quarantine(const ClockBase& clock) const {
         if (!is_identified_)
             return Quarantine{"it seems to have restarted, which the sentinels must confirm",
@@ -193,7 +191,6 @@ class Eligibility {
         using namespace std::chrono_literals;
         return std::clamp<std::chrono::seconds>(uptime, 1s, 87'600h) - 1s;
     }
-    /// Returns what is left of the quarantine.
     [[nodiscard]] static std::chrono::nanoseconds rest_of(std::chrono::milliseconds quarantine,
                                                           std::chrono::seconds uptime) {
         return std::max<std::chrono::nanoseconds>(std::chrono::seconds{0}, quarantine - certain(uptime));
@@ -207,7 +204,7 @@ class Eligibility {
     TimePoint quarantined_until_{};
     TimePoint present_since_{};
     std::optional<TimePoint> marked_at_;
-    std::optional<TimePoint> unmarked_until_;  ///< when the mark is as old as the quarantine
+    std::optional<TimePoint> unmarked_until_;  ///< when the mark will be as old as the quarantine
     bool has_quarantine_ = false;
     bool is_replaceable_ = false;
     bool is_slot_ = false;  ///< the node is a tag in a cluster

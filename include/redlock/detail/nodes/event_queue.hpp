@@ -42,7 +42,7 @@ class EventQueue final : public Counted {
 
     void add_waiting(int change) noexcept { waiting_.fetch_add(static_cast<std::size_t>(change)); }
 
-    /// Counts one lock as held for as long as it exists.
+    /// While a HeldMark exists, one more lock counts as held.
     class HeldMark final : public Counted {
        public:
         explicit HeldMark(Ref<EventQueue> queue) : queue_{std::move(queue)} {
@@ -83,9 +83,9 @@ class EventQueue final : public Counted {
 
     // ---- delivery -----------------------------------------------------------------------------------
 
-    /// Queues a call of `function` with the event that `make` returns. A ResourceEvent refers to the names in
-    /// `spec`, and goes to its observer too. If the queue is full or memory runs out, the event counts as
-    /// missed.
+    /// Queues a call of `function` with the event that `make` returns. `spec` keeps the names in a
+    /// ResourceEvent alive, and its observer gets the event too. If the queue is full or memory runs out, the
+    /// event counts as missed.
     template <class E, class Make>
     void post(void (Observer::*function)(const E&), const Make& make, LockSpecPtr spec = nullptr) noexcept {
         try {
@@ -105,11 +105,11 @@ class EventQueue final : public Counted {
         const bool is_done = thread_.get_id() != std::this_thread::get_id() &&
                              changed_.wait_for(lock, longest, [this] { return is_done_; });
         lock.unlock();
-        is_done ? thread_.join() : detach_thread(std::move(thread_));
+        if (!is_done) return detach_thread(std::move(thread_));
+        thread_.join();
     }
 
    private:
-    /// One event on its way to the observers.
     struct Queued {
         explicit Queued(LockSpecPtr of) noexcept : spec{std::move(of)} {}
         Queued(const Queued&) = delete;
@@ -138,7 +138,7 @@ class EventQueue final : public Counted {
     };
 
     static constexpr std::size_t most = 10'000;
-    /// Events come in bursts. The thread waits this long before it goes idle, so the rest need not wake it.
+    /// The thread waits this long before it goes idle, so that the later events of a burst need not wake it.
     static constexpr std::chrono::milliseconds burst{5};
     static constexpr std::chrono::seconds status_interval{1};
 
@@ -220,7 +220,6 @@ class EventQueue final : public Counted {
         return has_work();
     }
 
-    // The next two need the mutex.
     [[nodiscard]] bool is_status_due() const noexcept {
         REDLOCK_ASSERT(is_locked(mutex_));
         return wants_status_ && !is_closed_ && std::chrono::steady_clock::now() >= next_status_;

@@ -14,8 +14,8 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Numbers a node's confirmations of keys. Once the node is *suspected* of having forgotten, those so far no
-/// longer count (R64).
+/// Numbers a node's confirmations of keys. If the node is *suspected* of having lost data, all its earlier
+/// confirmations stop counting (R64).
 class DataEpoch {
    public:
     [[nodiscard]] std::uint64_t next_number() noexcept { return ++last_; }
@@ -38,8 +38,8 @@ class KeyAcks {
    public:
     explicit KeyAcks(std::size_t node_count) : nodes_(node_count) {}
 
-    /// `drawn` has the fencing values in the grant of an acquire. A yes does not make up for a later request,
-    /// which may have asked for more time.
+    /// `drawn` has the fencing values if the yes is to an acquire. A yes does not override the failure of a
+    /// later request, because that request may have asked for a longer ttl.
     void on_yes(std::size_t node, TimePoint asked, DataEpoch& data_epoch,
                 std::span<const std::int64_t> drawn) noexcept {
         Record& record = nodes_[node];
@@ -65,11 +65,10 @@ class KeyAcks {
         return nodes_[node].answer == Answer::no;
     }
 
-    /// Returns the number of the confirmation since which the node has had the keys, or 0.
+    /// Returns the DataEpoch number since which the node has had the keys without a gap, or 0.
     [[nodiscard]] std::uint64_t since(std::size_t node) const noexcept { return nodes_[node].since; }
 
-    /// Returns the largest value that the acquire has left in the node's counters, or 0 once the node has
-    /// accepted the ceiling.
+    /// Returns the largest fencing value that the acquire drew, or 0 once the node has accepted the ceiling.
     [[nodiscard]] std::int64_t drawn(std::size_t node) const noexcept { return nodes_[node].drawn; }
 
    private:

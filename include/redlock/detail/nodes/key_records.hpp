@@ -35,23 +35,23 @@ struct ConnectionEpoch {
 
 /// Tracks the keys of one token, with one record per node. All rounds of the token share it.
 ///
-/// A reply that may have created or extended the keys raises the record, however late it arrives. An
-/// unanswered request may run at any time, until it is answered or a new connection replaces the one that it
-/// was sent on. A confirmed release clears the record.
+/// If a reply shows that the keys may have been created or extended, the recorded expiry moves later, however
+/// late that reply arrives. An unanswered request may run at any time, until it is answered or a new
+/// connection replaces the one that it was sent on. A confirmed release clears the record.
 class KeyRecords : public Counted {
    public:
     explicit KeyRecords(std::size_t node_count) : acks{node_count}, records_(node_count) {}
 
     // ---- any thread --------------------------------------------------------------------------------
 
-    /// Set by the release or the hand-over: no request may create keys any more.
+    /// A release or a hand-over sets this. After that, no request may create the keys.
     std::atomic<bool> is_unwanted{false};
 
     // ---- driver only -------------------------------------------------------------------------------
 
     KeyAcks acks;
-    Ref<const RoundSummary> last_extension;  ///< the last one that a quorum confirmed, if any (R35)
-    TimePoint last_extended_at{};            ///< when it was sent
+    Ref<const RoundSummary> last_extension;  ///< the last that a quorum confirmed, if any (R35)
+    TimePoint last_extended_at{};            ///< when that extension was sent
     std::uint64_t suspicions_at_quorum = 0;  ///< Nodes::suspicions() when a quorum last confirmed the keys
 
     /// Records a request that creates or extends keys. They expire `lifetime` after it runs.
@@ -66,7 +66,8 @@ class KeyRecords : public Counted {
     void on_answered(std::size_t node, std::optional<TimePoint> until) {
         REDLOCK_ASSERT(records_[node].unanswered > 0);
         Record& record = records_[node];
-        if (record.unanswered > 0 && --record.unanswered == 0) record.lifetime = {};
+        if (record.unanswered == 1) record.lifetime = {};
+        if (record.unanswered > 0) --record.unanswered;
         if (until) record.raise(*until);
     }
 
@@ -90,7 +91,7 @@ class KeyRecords : public Counted {
         return refreshed(node, connection).until;
     }
 
-    /// Returns until when a release matters: keys may exist, or a request would create them if it ran now.
+    /// Returns until when a release is needed, because keys may exist or an unanswered request may set them.
     [[nodiscard]] std::optional<TimePoint> release_needed_until(std::size_t node,
                                                                 const ConnectionEpoch& connection,
                                                                 TimePoint now) {

@@ -27,20 +27,20 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// An announcement outlasts every key that we asked the node to set. It follows the request that would
-/// outlast the previous one, in the same write, so a client that takes no locks announces nothing. Driver
-/// only.
+/// An announcement outlives every key that we asked the node to set. If a request's keys would outlive the
+/// current announcement, a new one follows in the same write. So a client that takes no locks announces
+/// nothing. Driver only, except for digest().
 class ListWatch {
    public:
     ListWatch(const Context& context, std::vector<Node>& nodes)
         : context_{context}, nodes_{nodes}, states_(context.size()) {}
 
-    /// Returns the key of node `i`, or an empty string if it has none.
+    /// Returns the key under which node `i` stores announcements, or an empty string if it has none.
     [[nodiscard]] const std::string& key(std::size_t i) const noexcept { return states_[i].key; }
 
     [[nodiscard]] bool awaits_answer(std::size_t i) const noexcept { return states_[i].unanswered > 0; }
 
-    /// Returns a hash of our URIs, in decimal.
+    /// Returns a hash of our URIs, in decimal. Thread-safe.
     [[nodiscard]] std::string digest() const {
         std::uint64_t hash = 0;
         for (std::size_t i = 0; i < states_.size(); ++i) hash += hash_of(context_.transport().endpoint(i));
@@ -61,7 +61,8 @@ class ListWatch {
     void on_login(std::size_t i, const NodeInfo& info) {
         NodeState& state = states_[i];
         state.key = info.lists_key;
-        if (std::exchange(state.unanswered, 0) > 0) state.description.clear();  // it may be lost
+        if (state.unanswered > 0) state.description.clear();  // the announcement may have been lost
+        state.unanswered = 0;
         const std::uint64_t server = nodes_[i].eligibility.server();
         if (std::exchange(state.server, server) == server) return;
         state.refused_at.reset();
@@ -78,7 +79,7 @@ class ListWatch {
         announce(i, describe());
     }
 
-    /// Corrects the announcements that are in force, because the holder of a lock may send nothing more.
+    /// Updates the unexpired announcements now, because the holder of a lock may send no further request.
     void on_connection_changed() {
         std::string description;
         for (std::size_t i = 0; i < states_.size(); ++i) {
@@ -102,9 +103,9 @@ class ListWatch {
     }
 
    private:
-    static constexpr std::chrono::seconds interval{5};      ///< between announcements, for one ttl
-    static constexpr std::chrono::minutes retry_after{10};  ///< a refusal
-    /// A node that flaps must not fill the backlog of one that hangs.
+    static constexpr std::chrono::seconds interval{5};      ///< between announcements, if all ttls are equal
+    static constexpr std::chrono::minutes retry_after{10};  ///< the pause after a refusal
+    /// A flapping node causes announcements on all nodes, and those must not fill a hung node's backlog.
     static constexpr int most_unanswered = 4;
 
     /// Our announcement on one node.
@@ -115,7 +116,7 @@ class ListWatch {
         std::optional<TimePoint> until{};
         std::optional<TimePoint> refused_at{};
         int unanswered = 0;
-        bool is_postponed = false;  ///< until the next answer
+        bool is_postponed = false;  ///< an announcement waits for the next answer
     };
     struct Reported {
         std::uint64_t digest;

@@ -10,25 +10,25 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// A server's version says that it has the command, but not that our user or a proxy allows it. So each
-/// connection's first simple release is the script, and the command follows as a trial that finds nothing to
-/// delete. If the trial fails, this server process gets only the script. Driver only.
+/// A server's version shows that it has the command, but not that our ACL or a proxy allows it. So the first
+/// simple release on each connection uses the script, and the command follows as a trial that deletes
+/// nothing. If the trial fails, this server process gets only the script. Driver only.
 class NativeRelease {
    public:
     void on_up(const NodeInfo& info) {
-        const bool has_failed =
-            state_ == State::on_trial || state_ == State::failed;  // a proxy may just hang up
+        // An unanswered trial has failed too, because a proxy may just hang up.
+        const bool has_failed = state_ == State::on_trial || state_ == State::failed;
         state_ = has_failed && info.run_id == run_id_ ? State::failed : State::untried;
         run_id_ = info.run_id;
         how_ = info.conditional_delete;
     }
 
-    /// Returns true if the node gets replacement_of() this command.
+    /// Returns true if the node gets replacement_of(command) in place of `command`.
     [[nodiscard]] bool replaces(const Command& command) const noexcept {
         return state_ == State::works && command.is_simple_release;
     }
 
-    /// Returns true if replacement_of() this command must follow it, as the trial.
+    /// Returns true if the caller must send replacement_of(command) after `command`, as the trial.
     [[nodiscard]] bool begin_trial(const Command& command) noexcept {
         if (how_ == ConditionalDelete::none || state_ != State::untried || !command.is_simple_release)
             return false;
@@ -36,13 +36,13 @@ class NativeRelease {
         return true;
     }
 
-    /// The trial compares with a value that no key has. If the script gets NOSCRIPT, it is resent and runs
-    /// after the trial. It must still find the key then, or the lock would count as lost.
+    /// The trial compares with a value that no key has. After NOSCRIPT, the script is resent and runs after
+    /// the trial. The script must still find the key then, or the lock would count as lost.
     [[nodiscard]] Command replacement_of(const Command& release) const {
         return conditional_delete_command(release, how_, state_ == State::on_trial ? " (trial)" : "");
     }
 
-    /// Takes the answer to a release or to the trial. A refused release is repeated, then with the script.
+    /// Handles the answer to a release or to the trial. After a refusal, releases use the script again.
     void on_answer(const Command& command, Vote vote) noexcept {
         const bool is_trial = command.script() == nullptr;
         if (is_trial) state_ = vote == Vote::refused ? State::failed : State::works;

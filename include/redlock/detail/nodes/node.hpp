@@ -40,11 +40,10 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Sends requests to one node, in order and up to a limit, and repeats those that are safe to repeat. Driver
-/// only.
+/// Sends one node's requests in order, limits their backlog, and repeats them if that is safe. Driver only.
 class Node {
    public:
-    /// With an observer, the node must not move afterwards.
+    /// If there is an observer, do not move the node afterwards: the reporter refers to `eligibility`.
     Node(const Context& context, NodeOwner& owner, std::size_t index)
         : context_{context}, owner_{owner}, index_{index} {
         if (context.events()) reporter = std::make_unique<NodeReporter>(context, owner, eligibility, index);
@@ -65,23 +64,23 @@ class Node {
     /// Another node leads to the same server. This one gets no more requests and disconnects when idle (R24).
     bool is_duplicate = false;
 
-    // These only serve reports.
+    // The members below are used only for reports.
     std::optional<std::size_t> same_server_as;  ///< the node that this one last duplicated
     std::optional<CertificateDates> certificate;
     Placement placement;
     std::string last_fault;                  ///< why the last connection ended
     std::unique_ptr<NodeReporter> reporter;  ///< null without an observer
 
-    /// Returns why the node must not vote on an acquire now, if it must not (R25).
+    /// Returns the quarantine, if any, that keeps the node from voting on an acquire now (R25).
     [[nodiscard]] std::optional<Quarantine> quarantine() const {
         return eligibility.quarantine(context_.clock());
     }
 
     /// Returns the state of the connection, and starts to connect if needed. The transport does not report
-    /// the end of an idle connection, so this is where it shows.
+    /// the end of an idle connection, so this function is where we notice it.
     Sent ensure_connected() {
         const bool is_in_use = is_up && !in_flight.empty();
-        // The driver has just read a connection in use (R57). With seeds, its server may need confirming.
+        // The driver has just read each busy connection (R57). But seeds may have to confirm the master.
         connect_state =
             is_in_use && !eligibility.is_replaceable() ? Sent::accepted : transport().connect(index_);
         if (connect_state != Sent::accepted && !is_in_use) is_up = false;
@@ -100,10 +99,11 @@ class Node {
             return fail(round, transport().fault(index_));
         }
         if (!has_room_for(*round)) return fail(round, backlog_full);
-        must_wait ? unsent.push(round) : send(round);
+        if (must_wait) return unsent.push(round);
+        send(round);
     }
 
-    /// Sends a request of the node's own, which nobody awaits. Returns false if there is no connection.
+    /// Sends an internal request, such as TIME, that no call awaits. Returns false without a connection.
     bool send_own(Command command) {
         const TimePoint now = context_.now();
         const RoundPtr round = context_.make_round(std::move(command), now, now);
@@ -125,15 +125,14 @@ class Node {
         return is_overdue || (!is_up && (has_failed_ || !transport().may_connect_soon(index_)));
     }
 
-    /// Replaces the connection if it owes an answer, and stays silent for this long (R19).
+    /// Tells the transport to replace a busy connection if it stays silent for `longest` (R19).
     void limit_silence(std::chrono::nanoseconds longest) {
-        // Without a run ID the old connection cannot be killed, and a shortening could cut a later extension.
+        // Without a run ID we cannot kill the old connection, so a shortening might run after an extension.
         if (in_flight.empty() || (in_flight.has_shortening() && eligibility.server() == 0)) return;
         transport().limit_silence(index_, std::max(longest, 2 * round_trip.best()));
     }
 
-    /// Returns why the node would not vote on an acquire now. The vote is pending if it would.
-    /// Call ensure_connected() first.
+    /// Returns the failure that an acquire would get now, or Vote::pending. Call ensure_connected() first.
     [[nodiscard]] Ballot expected_vote() const {
         if (connect_state != Sent::accepted) {
             const Fault fault = transport().fault(index_);
@@ -191,8 +190,8 @@ class Node {
             return disconnect({Vote::refused, text, Cause::no_scripts});
         }
         // If two nodes lead to one server, the later one in the list disconnects and looks its address up
-        // again. If the other's connection is old, the other yields instead, because its address may have
-        // moved (R24).
+        // again. But if the other node's connection is old, that node disconnects instead, because its
+        // address may have moved (R24).
         if (Node* const found = owner_.other_at(server_of(info.run_id), index_)) {
             Node& other = *found;
             if (other.index_ < index_ && context_.now() - other.connection.since < std::chrono::seconds{10}) {
@@ -214,7 +213,8 @@ class Node {
 
     void on_down(const Fault& fault) {
         has_failed_ = !is_up || fault.vote == Vote::refused;
-        is_up = is_duplicate = false;
+        is_up = false;
+        is_duplicate = false;
         pending_releases.on_connection_changed();
         clock_watch.on_connection_changed();
         resendable_in_flight = 0;
@@ -230,7 +230,7 @@ class Node {
     }
 
    private:
-    /// The reply to the first request in flight, while it waits for the reply to role_request.
+    /// The reply to the oldest request in flight, kept until the reply to role_request arrives.
     struct HeldReply {
         Reply::Kind kind{};
         std::string text;
@@ -242,11 +242,10 @@ class Node {
 
     // ---- connections -------------------------------------------------------------------------------
 
-    /// A new connection is up. Its login has killed the previous one, whose requests have run or never will
-    /// (R20).
+    /// The new connection's login has killed the previous one, whose requests have run or never will (R20).
     void begin_connection(const NodeInfo& info) {
         REDLOCK_ASSERT(resendable_in_flight == 0 && !held_);
-        // Expire against the old connection, which carried the acquires.
+        // Expire before `connection` changes, because the acquires were sent on the old connection.
         pending_releases.expire(index_, connection, context_.now());
         connection = {connection.number + 1, context_.now()};
         certificate = info.certificate;
@@ -262,7 +261,7 @@ class Node {
         owner_.on_login(index_, info);
     }
 
-    /// Ends a connection on which the node cannot vote, or contradicts what it said at login (R29).
+    /// Closes the connection because the node cannot vote, or has contradicted what it said at login (R29).
     void disconnect(const Fault& fault) {
         transport().drop(index_, fault);
         on_down(fault);
@@ -272,8 +271,8 @@ class Node {
         if (in_flight.empty()) disconnect(same_server);
     }
 
-    /// With seeds, a request waits until they confirm the master. A release does not, because it is
-    /// harmless on a former master.
+    /// If the node has seeds, a request waits until they confirm the master. A release does not wait, because
+    /// it is harmless on a former master. See also CommandTraits::goes_alone.
     [[nodiscard]] Sent confirm_master(const CommandTraits& traits) {
         if (traits.is_release || traits.goes_alone || !eligibility.is_replaceable()) return Sent::accepted;
         return ensure_connected();
@@ -281,9 +280,9 @@ class Node {
 
     // ---- sending -----------------------------------------------------------------------------------
 
-    /// Releases have a backlog of their own, or extensions would queue behind thousands of them. Releases
-    /// beyond it stay pending, without a limit, so they count against new keys. New keys also leave an eighth
-    /// of the backlog free for extensions.
+    /// Releases have their own backlog limit, or extensions would queue behind thousands of them. Releases
+    /// over that limit become pending, and nothing limits those, so they count against requests that create
+    /// keys. Such requests also leave an eighth of the backlog free for extensions.
     [[nodiscard]] bool has_room_for(const Round& round) {
         const Load others = in_flight.others() + unsent.others();
         const Load kept_free{BacklogShares{options().backlog}.kept_for_extensions(),
@@ -306,11 +305,12 @@ class Node {
         owner_.on_no_answer(index_, round, fault);
     }
 
-    /// The connection has ended with the request in flight. It goes again at most once, because it may be
-    /// what ends connections (R9).
+    /// The connection has ended with the request in flight. We resend the request at most once, because the
+    /// request itself may be what breaks the connection (R9).
     void on_connection_lost(const RoundPtr& round, const Fault& fault) {
         Ballot& ballot = round->ballots[index_];
-        const bool is_first = !std::exchange(ballot.lost_connection, true) && ballot.vote == Vote::pending;
+        const bool is_first = !ballot.lost_connection && ballot.vote == Vote::pending;
+        ballot.lost_connection = true;
         const bool repeats = round->repeat_until && is_first && !round->decided;
         if (!repeats || ensure_connected() != Sent::connecting) return fail(round, fault);
         ballot.knows_script = true;
@@ -362,9 +362,8 @@ class Node {
         if (checks_role(*round)) transport().send(index_, role_request);
     }
 
-    /// The node did not run a script by its SHA, so this sends the text. Returns false if the script must not
-    /// run after later requests: it creates keys that were released since, or extends in a round that is
-    /// over.
+    /// Resends a script as text, because the node did not run it by its SHA. Returns false if that fails, or
+    /// is too late: the script would create keys that were released since, or extend after the verdict.
     bool resend_with_text(const RoundPtr& round) {
         const Script* const script = round->command.script();
         if (!std::exchange(round->ballots[index_].knows_script, false) || script == nullptr) return false;
@@ -393,8 +392,8 @@ class Node {
         keep_trying();
     }
 
-    /// Fills at most an eighth of the backlog, because later requests queue behind these. One release may
-    /// always replace one that was just answered, or steady traffic would starve them.
+    /// Sends pending releases up to an eighth of the backlog, because later requests queue behind them. One
+    /// may always replace a release that was just answered, or steady traffic would starve them.
     void send_pending(bool replaces_one = false) {
         constexpr std::size_t portions = BacklogShares::pending_release_portions;
         std::size_t share = replaces_one ? 1 : portions;
@@ -407,7 +406,7 @@ class Node {
         keep_trying();
     }
 
-    /// The cause may pass before the keys expire: read-only, no replicas, no memory, no permission.
+    /// Retries later, because the cause (read-only, no replicas, OOM, ACL) may end before the keys expire.
     void on_release_refused(const RoundPtr& round) {
         add_pending(round);
         pending_releases.on_refused(context_.clock(), longest_release_pause(options()));
@@ -493,7 +492,7 @@ class Node {
     NodeOwner& owner_;
     const std::size_t index_;
     std::optional<HeldReply> held_;
-    /// The current reply had arrived by then. The clock is read once for all replies that came together.
+    /// A time by which the current reply had arrived. Replies that came together share one clock read.
     std::optional<TimePoint> arrived_by_;
     RequestForms forms_;
     bool has_failed_ = false;  ///< the last connect has failed, or its connection was of no use

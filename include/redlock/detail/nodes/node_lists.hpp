@@ -21,18 +21,18 @@
 namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// A connected node. Clients may spell its URI differently, and a restart changes its run ID, so two nodes
-/// are the same if either hash is.
+/// count as the same if either hash matches.
 struct ListedNode {
     std::uint64_t uri = 0;
     std::uint64_t server = 0;
-    std::chrono::nanoseconds present_for{0};  ///< the server has been this node for at least so long
+    std::chrono::nanoseconds present_for{0};  ///< at least how long this server has been the node
 };
 
-/// A list that differs from ours, however its URIs are spelled.
+/// A list of nodes that differs from ours by more than the spelling of its URIs.
 struct OtherList {
     std::uint64_t digest = 0;
     std::size_t size = 0;
-    std::string client{};               ///< who announced it last
+    std::string client{};               ///< the client that announced the list last
     std::chrono::milliseconds left{0};  ///< how long locks of its clients may last
     bool allows_two_holders = false;    ///< enough servers run for a quorum of each list
 
@@ -47,7 +47,7 @@ struct OtherList {
     }
 };
 
-/// Returns "size uri/server,uri/server,… client". Released clients read this, so it can only grow at its end.
+/// Returns "size uri/server,uri/server,… client". Older versions parse this, so add fields only at the end.
 [[nodiscard]] inline std::string describe_list(std::size_t size, std::span<const ListedNode> connected,
                                                std::string_view client) {
     std::string text = joined({size, " "});
@@ -55,8 +55,8 @@ struct OtherList {
     return text.append(" ").append(client);
 }
 
-/// Counts the servers that run in either list. If one of ours is newer than their description, it may have
-/// replaced one of theirs, so that pair counts once.
+/// Counts the servers that run in either list. `age` is the age of their description. A server of ours that
+/// is younger may have replaced one of theirs, so such a pair counts once.
 [[nodiscard]] inline std::size_t count_servers(std::span<const ListedNode> ours,
                                                std::vector<ListedNode> theirs,
                                                std::chrono::milliseconds age) {

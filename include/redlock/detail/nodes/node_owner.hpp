@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The calls that run upwards from a Node.
+// The interface through which a Node calls its owner.
 #pragma once
 
 #include <cstddef>
@@ -13,8 +13,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 
 class Node;
 
-/// What a node reports to the set of nodes, and asks it about the others. Nodes implements it. `i` is the
-/// node's index. Driver only.
+/// Node `i` uses this to report to Nodes, and to ask about the other nodes. Driver only.
 struct NodeOwner {
     /// The node has a new connection.
     virtual void on_login(std::size_t i, const NodeInfo& info) = 0;
@@ -26,8 +25,7 @@ struct NodeOwner {
 
     /// Returns another node that is connected to `server` and still votes, or null (R24).
     [[nodiscard]] virtual Node* other_at(std::uint64_t server, std::size_t i) = 0;
-    /// Returns true if the round already reached the node's server through another node, which has since gone
-    /// down (R24).
+    /// Returns true if the round reached this node's server through another node that is now down (R24).
     [[nodiscard]] virtual bool has_asked_server(const Round& round, std::size_t i) const = 0;
     /// Returns true if a quorum of nodes has logged in at some time, see Nodes::settle_marks().
     [[nodiscard]] virtual bool knows_quorum() const = 0;

@@ -69,7 +69,7 @@ class NodeReporter {
         });
     }
 
-    /// A connected node counts as down from a refusal until it votes on a later request. An error about one
+    /// After a refusal, a connected node counts as down until it votes on a later request. An error about one
     /// key's value, or about the script cache, says nothing about the node.
     void on_answer(const Round& round, const Ballot& answer) {
         if (!server_ || !round.traits().holds_keys) return;
@@ -84,8 +84,7 @@ class NodeReporter {
         on_up();
     }
 
-    /// A connected node also counts as down if an answer is overdue, even in a round that the others have
-    /// decided.
+    /// An overdue answer also makes a connected node count as down, even if the round is already decided.
     void on_silent(TimePoint now) {
         if (server_) on_failing(now, "it does not answer within node_timeout");
     }
@@ -105,8 +104,8 @@ class NodeReporter {
     }
 
     /// Estimates the clock offset from a reply to TIME. The node read its clock between `sent` and now. That
-    /// can be minutes if the node hung or nobody read the reply, so a late reply changes the estimate only as
-    /// far as it proves it wrong.
+    /// span can be minutes if the node hung or nobody read the reply. So a late reply only clamps the old
+    /// estimate to the range that the reply allows.
     void on_time(std::int64_t node_us, TimePoint sent) {
         using std::chrono::microseconds;
         constexpr std::chrono::milliseconds prompt{20};

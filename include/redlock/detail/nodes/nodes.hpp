@@ -31,7 +31,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Driver only.
+/// Driver only, except for deadlines(), reports() and lists().digest().
 class Nodes final : private NodeOwner {
    public:
     Nodes(const Context& context, NodesEvents& events) : context_{context}, events_{events} {
@@ -42,13 +42,13 @@ class Nodes final : private NodeOwner {
     Nodes(const Nodes&) = delete;
     Nodes& operator=(const Nodes&) = delete;
 
-    /// Slow answers then do not raise a round trip, or the window would keep growing on its own queue (R53).
+    /// True if our own background work may be queueing at the nodes. Slow answers then do not raise a round
+    /// trip, or the AdmissionWindow would take its own queue for distance and keep growing (R53).
     bool has_own_queue = false;
 
     [[nodiscard]] Node& operator[](std::size_t i) noexcept { return nodes_[i]; }
     [[nodiscard]] ListWatch& lists() noexcept { return lists_; }
     [[nodiscard]] const OwnClock& own_clock() const noexcept { return own_clock_; }
-    /// Any thread may call this.
     [[nodiscard]] const Deadlines& deadlines() const noexcept { return deadlines_; }
 
     // ---- rounds ------------------------------------------------------------------------------------
@@ -61,7 +61,7 @@ class Nodes final : private NodeOwner {
         deadlines_.wait_for_quorum(*round);
     }
 
-    /// Writes the requests, and returns the time afterwards if any round is waiting for that.
+    /// If an awaited round is unwritten, flushes the transport and returns the time after the flush.
     std::optional<TimePoint> write_rounds() {
         if (unwritten_.empty()) return std::nullopt;
         context_.transport().flush();
@@ -71,7 +71,7 @@ class Nodes final : private NodeOwner {
         return now;
     }
 
-    /// The round's deadline has come, and its missing votes had not arrived by then. It may get a later one.
+    /// Call this if the round still lacks votes at its deadline. It may give the round a later deadline.
     void on_due(Round& round) {
         if (round.is_interrupted_acquire()) {
             const bool has_time = round.age(read_until_) < context_.options().connect_timeout;
@@ -104,7 +104,7 @@ class Nodes final : private NodeOwner {
 
     [[nodiscard]] std::uint64_t successful_rounds() const noexcept { return successful_rounds_; }
 
-    /// Changes whenever a node is suspected.
+    /// Returns a number that changes whenever a node is suspected of having lost data, see DataEpoch.
     [[nodiscard]] std::uint64_t suspicions() const noexcept {
         std::uint64_t sum = 0;
         for (const Node& node : nodes_) sum += node.data_epoch.suspicions();
@@ -139,7 +139,7 @@ class Nodes final : private NodeOwner {
     }
 
     /// If the round has lost connections, reconnects. Returns true if another try may then reach a quorum. A
-    /// node without a vote counts only if the round has ended before its time.
+    /// node that has not voted counts as usable only if the round was decided before its deadline.
     [[nodiscard]] bool try_reconnect(const Round& round) {
         if (!round.lost_connection()) return false;
         std::size_t usable = 0;
@@ -167,13 +167,13 @@ class Nodes final : private NodeOwner {
         });
     }
 
-    /// Returns true if so many nodes have left a request unanswered for this long that the rest is no quorum.
+    /// Returns true if so many nodes have left a request unanswered for `time` that the others are no quorum.
     [[nodiscard]] bool have_been_silent(std::chrono::nanoseconds time) const {
         return !has_quorum([&](const Node& node) { return !node.in_flight.has_waited(time, read_until_); });
     }
 
-    /// Connects to the nodes that are not to be avoided, and picks the one that all contenders for `resource`
-    /// ask first. A hash of resource and server picks it from those that answer and may vote.
+    /// Picks the node that all contenders for `resource` ask first, by a hash of resource and server. Tries
+    /// to connect to each node that is not in `avoid`, and considers those that answer and may vote.
     [[nodiscard]] std::optional<std::size_t> pick_arbiter(std::string_view resource,
                                                           const std::vector<bool>& avoid) {
         std::optional<std::size_t> arbiter;
@@ -197,13 +197,13 @@ class Nodes final : private NodeOwner {
     /// The transport is about to report what has arrived by `now`.
     void on_awake(TimePoint now) noexcept { awake_at_ = now; }
 
-    /// A poll that began at `time` has ended, so all that had arrived by then is read. A later time proves
-    /// nothing, because this process may have been paused after its look at the sockets (R67).
+    /// A poll that began at `time` has ended, so everything that had arrived by then is read. A later time
+    /// would be wrong, because this process may have been paused after it polled the sockets (R67).
     void on_polled(TimePoint time) noexcept { read_until_ = time; }
     [[nodiscard]] TimePoint read_until() const noexcept { return read_until_; }
 
-    /// Returns true if no node has an urgent release, or a request whose reply may call for another. An
-    /// unread reply to an announcement would also hide the end of an idle connection from the next call.
+    /// Returns true if no node has an urgent release or a request that may need resending, and no reply must
+    /// be read. An unread reply to an announcement would hide a closed idle connection from the next call.
     [[nodiscard]] bool are_idle() const {
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
             const Node& node = nodes_[i];
@@ -220,8 +220,7 @@ class Nodes final : private NodeOwner {
         return false;
     }
 
-    /// Returns true if replies may have arrived while no thread was reading. The end of a connection would
-    /// come after them.
+    /// Returns true if replies may have arrived while no thread was reading. They would hide a disconnect.
     [[nodiscard]] bool may_have_unread() const {
         constexpr std::chrono::milliseconds recently{5};
         return have_unanswered() && context_.now() - awake_at_ >= recently;
@@ -324,8 +323,8 @@ class Nodes final : private NodeOwner {
         return count_if(nodes_, holds) >= quorum_of(nodes_.size());
     }
 
-    /// The first client that keeps marks finds none, although the nodes have forgotten nothing. So a young
-    /// mark is excused if a quorum of the nodes got theirs at the same time (R43).
+    /// The first client that uses marks finds none, although the nodes have lost no data. So a young mark
+    /// causes no quarantine if a quorum of the nodes got their marks at the same time (R43).
     void settle_marks(std::size_t newest) {
         const TimePoint now = context_.now();
         for (Node& node : nodes_) {
@@ -337,7 +336,7 @@ class Nodes final : private NodeOwner {
         }
     }
 
-    /// Returns true if an earlier node of the list has last reached the same server (R24).
+    /// Returns true if a node earlier in the list was last connected to the same server (R24).
     [[nodiscard]] bool repeats_server(const Node& node) const {
         const auto is_same = [&](const Node& other) {
             return &other < &node && other.eligibility.server() == node.eligibility.server();
@@ -417,8 +416,8 @@ class Nodes final : private NodeOwner {
     }
 
     /// Returns true if a quorum has voted, and the other nodes were already hung when the round started.
-    /// Waiting for them would stall the call. A tie-break does not wait for a node that still connects
-    /// either, because nobody knows how far away that is.
+    /// Waiting for them would stall the call. A tie-break also does not wait for a node that is still
+    /// connecting, because its round trip is unknown.
     [[nodiscard]] bool awaits_only_hung_nodes(const Round& round) const {
         if (round.tally.answered() < round.tally.quorum()) return false;
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
@@ -438,7 +437,7 @@ class Nodes final : private NodeOwner {
     std::vector<RoundPtr> unwritten_;  ///< awaited rounds, until the transport tries to write them
     std::uint64_t successful_rounds_ = 0;
     TimePoint read_until_{};
-    TimePoint awake_at_{};  ///< only for latencies; deadlines read the clock themselves
+    TimePoint awake_at_{};  ///< when the last poll woke up; it dates replies, but timeouts use read_until_
 };
 
 }}}  // namespace redlock::detail

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The calls that run upwards from the nodes to the engine.
+// The interface through which Nodes calls the engine.
 #pragma once
 
 #include <cstddef>
@@ -11,9 +11,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Scheduler implements it. Driver only.
 struct NodesEvents {
-    /// The votes have decided the round.
     virtual void on_verdict(Round& round, Verdict verdict) = 0;
-    /// The round is to wait until `deadline` instead.
     virtual void on_new_deadline(Round& round, TimePoint deadline) = 0;
     /// A node has a new connection.
     virtual void on_login(std::size_t node) = 0;

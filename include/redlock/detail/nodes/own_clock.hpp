@@ -2,7 +2,7 @@
 // Notices that this machine's wall clock is too far off for Options::fence_ttl.
 //
 // Once a counter has expired, the next fencing token comes from a client's clock. So the clients' clocks must
-// differ by less than fence_ttl. They do if each is within half of that from the nodes' time.
+// differ by less than fence_ttl. That holds if each is within fence_ttl / 2 of the nodes' time.
 #pragma once
 
 #include <chrono>
@@ -60,7 +60,7 @@ class OwnClock {
         return std::nullopt;
     }
 
-    /// Node `i` has answered TIME. It must be too far off itself, because the others' replies may be old.
+    /// Node `i` has answered TIME. Warns only if this node shows the offset too, as other replies may be old.
     void on_time(std::size_t i) {
         if (!context_.events() || !is_too_much(std::chrono::abs(offset_of(i)))) return;
         const TimePoint now = context_.now();

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// How long a round waits for the nodes (R54). Safety does not depend on it, because the validity counts from
-// before the first byte.
+// How long a round waits for the nodes (R54). Safety does not depend on this timeout, because the validity
+// counts from before the first byte is sent.
 #pragma once
 
 #include <algorithm>
@@ -11,8 +11,8 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Returns true if the user has chosen no timeout. A node_timeout that equals the default counts as not
-/// chosen, so a slightly larger one can shorten a round on far nodes.
+/// Returns true if the user has set no timeout. A node_timeout that equals the default counts as not set. So
+/// on far nodes, a slightly larger node_timeout can make a round's timeout shorter.
 [[nodiscard]] inline bool adapts_to_distance(const Options& options) noexcept {
     return !options.quorum_timeout && options.node_timeout == default_node_timeout;
 }
@@ -20,18 +20,18 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// A tie-break needs up to this many round trips (R39).
 inline constexpr int round_trips_per_round = 12;
 
-/// What has kept a round from waiting longer for a quorum.
+/// The limit that ended a round's wait for a quorum.
 enum class LimitedBy : std::uint8_t {
-    call,                    ///< a limit of its call other than `wait`, such as the end of the validity
+    call,                    ///< a limit of the call other than `wait`, such as the end of the validity
     wait,                    ///< LockOptions::wait or wait_unreachable
-    outage,                  ///< the nodes were silent before it started
-    node_timeout,            ///< the user has chosen one, and no quorum_timeout
+    outage,                  ///< the nodes were silent before the round started
+    node_timeout,            ///< the user has set node_timeout, but no quorum_timeout
     quorum_timeout,          ///< the option, or what applies if it is not set
-    ttl,                     ///< its share of the ttl
+    ttl,                     ///< Patience::share_of_ttl()
     quorum_timeout_and_ttl,  ///< raising only one of them would not help
 };
 
-/// What decides how long a round waits, apart from the options and the distance of the nodes.
+/// The inputs of a round's timeout, apart from the options and the distance of the nodes.
 struct Patience {
     std::chrono::milliseconds ttl = endless;  ///< of the keys that the round is about
     bool uses_long_timeout = false;           ///< the call has a `wait`, or runs in the background
@@ -54,7 +54,7 @@ struct Patience {
         return std::max<std::chrono::nanoseconds>(options.node_timeout, wanted);
     }
 
-    /// Returns the setting that has limited a round which has `waited` for at least for_quorum().
+    /// Returns the setting that limited a round. `waited` must be at least for_quorum().
     [[nodiscard]] LimitedBy limited_by(std::chrono::milliseconds waited, std::chrono::nanoseconds round_trip,
                                        const Options& options) const noexcept {
         if (!options.quorum_timeout && !adapts_to_distance(options)) return LimitedBy::node_timeout;
@@ -64,7 +64,7 @@ struct Patience {
     }
 
     /// Returns the *round time*: the part of the patience that healthy nodes at this distance may need. The
-    /// rest only rides out a stall.
+    /// rest of the patience is only for stalls.
     [[nodiscard]] std::chrono::nanoseconds round_time(std::chrono::nanoseconds round_trip,
                                                       const Options& options) const noexcept {
         return std::clamp<std::chrono::nanoseconds>(round_trips_per_round * round_trip, options.node_timeout,

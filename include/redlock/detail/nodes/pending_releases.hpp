@@ -22,8 +22,8 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Returns the longest pause between two tries of an urgent release. Its key keeps the next holder off the
-/// node, so it must keep pace with that holder's watch (R64).
+/// Returns the longest pause between two tries of an urgent release. The old key blocks the next holder on
+/// this node, and that holder checks its nodes once per watch_interval, so we retry twice as often (R64).
 [[nodiscard]] inline std::chrono::milliseconds longest_release_pause(const Options& options) noexcept {
     if (options.watch_interval.count() == 0) return options.reconnect_max;
     return std::min(options.reconnect_max, options.watch_interval / 2);
@@ -31,9 +31,9 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Holds one node's pending releases, and decides when to resend them.
 ///
-/// A release is urgent, and worth a new connection, while the node may have its keys. After that it is kept
-/// only if its acquire may still run, on a connection that has not been replaced. It then goes out on the
-/// next connection.
+/// A release is *urgent*, and worth a new connection, while the node may have its keys. After that it is kept
+/// only if its acquire may still run, on a connection that has not been replaced. Such a *dormant* release is
+/// sent on the next connection.
 class PendingReleases {
    public:
     [[nodiscard]] bool empty() const noexcept { return urgent_.empty() && dormant_.empty(); }
@@ -47,7 +47,7 @@ class PendingReleases {
         urgent_.add(make_ref<Urgent>(std::move(release), deadline));
     }
 
-    /// Removes a random release, because some may be refused forever. There must be at least one.
+    /// Removes a release, at random because the node may refuse some forever. There must be at least one.
     [[nodiscard]] RoundPtr pop_random() {
         if (urgent_.empty()) return dormant_.pop();
         random_ = random_ * 6364136223846793005U + 1442695040888963407U;  // D. Knuth's MMIX
@@ -56,15 +56,14 @@ class PendingReleases {
 
     // ---- resending ---------------------------------------------------------------------------------
 
-    /// Returns how many releases may be sent now. After a refusal the node gets one after a pause, and the
-    /// rest once it has confirmed that one.
+    /// Returns how many releases may be sent now. After a refusal, we pause and then send a single release.
+    /// The rest follow once the node has confirmed that one.
     [[nodiscard]] std::size_t sendable() const noexcept {
         if (repeat_at_) return 0;
         return pause_.count() > 0 ? std::min<std::size_t>(1, load().count) : load().count;
     }
 
-    /// Starts a pause after the node refused a release. Each pause is twice as long as the last, up to
-    /// `pause_max`.
+    /// Starts a pause after the node refused a release. The pause doubles each time, up to `pause_max`.
     void on_refused(const ClockBase& clock, std::chrono::nanoseconds pause_max) {
         if (empty() || repeat_at_) return;
         pause_ = std::clamp<std::chrono::nanoseconds>(2 * pause_, pause_min, std::max(pause_min, pause_max));
@@ -73,11 +72,9 @@ class PendingReleases {
 
     void on_confirmed() noexcept { pause_ = {}; }
 
-    /// Ends the pause, because a connection came up or ended.
     void on_connection_changed() noexcept { repeat_at_.reset(); }
 
-    /// Reviews the kept releases on a new connection. Requests on the previous one have run by now, or never
-    /// will.
+    /// Drops each dormant release or makes it urgent. The old connection's requests have run or never will.
     void on_new_connection(std::size_t node, const ConnectionEpoch& connection, TimePoint now) {
         auto dormant = dormant_.take_all();
         while (!dormant.empty()) {
@@ -89,8 +86,7 @@ class PendingReleases {
 
     [[nodiscard]] bool are_paused() const noexcept { return repeat_at_.has_value(); }
 
-    /// Ends the pause if it is over. Returns true if it did and there is something to send. Call it only
-    /// while are_paused().
+    /// Requires are_paused(). Ends the pause if it is over, and then returns true if a release is pending.
     [[nodiscard]] bool end_pause(TimePoint now) {
         REDLOCK_ASSERT(are_paused());
         if (!has_passed(*repeat_at_, now)) return false;

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstdint>
-#include <utility>
 
 #include "redlock/detail/nodes/native_release.hpp"
 #include "redlock/detail/nodes/transport.hpp"
@@ -23,8 +22,8 @@ class RequestForms {
         native_release.on_up(info);
     }
 
-    /// If the login could not load the scripts, the first use of each sends its text. Waiting for NOSCRIPT
-    /// and resending would let later requests overtake it.
+    /// If the login could not load the scripts, the first use of each script sends its text. If we waited for
+    /// NOSCRIPT and resent the script, later requests would overtake it.
     [[nodiscard]] bool needs_text(const Command& command) noexcept {
         if (command.script() == nullptr || native_release.replaces(command)) return false;
         if (scripts_ == Scripts::by_text) return true;
@@ -38,7 +37,6 @@ class RequestForms {
         return scripts_ == Scripts::by_name && loads_scripts_ && is_first_use(*script);
     }
 
-    /// Calls `send` with the request's bytes.
     template <class Send>
     [[nodiscard]] Sent write(const Command& command, bool by_text, const Send& send) const {
         if (by_text) return send(command.with_script_text());
@@ -53,7 +51,7 @@ class RequestForms {
         return is_unknown_script(reply) || is_evalsha_refused(reply);
     }
 
-    /// Call if the node has forgotten a script that is not resent. Returns true if the caller must load it.
+    /// Call this after NOSCRIPT if the request is not resent. Returns true if the script must be loaded.
     [[nodiscard]] bool needs_load() noexcept {
         if (scripts_ != Scripts::by_name) return false;
         if (!loads_scripts_) sent_ = 0;
@@ -63,7 +61,9 @@ class RequestForms {
    private:
     [[nodiscard]] bool is_first_use(const Script& script) noexcept {
         const std::uint32_t bit = 1U << script.index;
-        return (std::exchange(sent_, sent_ | bit) & bit) == 0;
+        const bool is_first = (sent_ & bit) == 0;
+        sent_ |= bit;
+        return is_first;
     }
 
     Scripts scripts_ = Scripts::by_name;

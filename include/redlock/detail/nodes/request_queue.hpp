@@ -16,7 +16,6 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// A number of requests, and their total size.
 struct Load {
     std::size_t count = 0;
     std::size_t bytes = 0;
@@ -32,7 +31,6 @@ inline constexpr std::size_t unanswered_bytes_max = std::size_t{16} << 20U;
     return load.count < options.backlog && load.bytes < unanswered_bytes_max;
 }
 
-/// Keeps rounds in order, and counts their load.
 class RequestQueue {
    public:
     [[nodiscard]] bool empty() const noexcept { return rounds_.empty(); }
@@ -40,7 +38,7 @@ class RequestQueue {
     [[nodiscard]] const Load& others() const noexcept { return loads_[0]; }
     [[nodiscard]] bool has_shortening() const noexcept { return shortenings_ > 0; }
 
-    /// Returns true if the oldest acquire or extension has waited for this long by `now`.
+    /// Returns true if the oldest request with CommandTraits::holds_keys has waited for `time` by `now`.
     [[nodiscard]] bool has_waited(std::chrono::nanoseconds time, TimePoint now) const {
         if (others().count == 0) return false;
         for (std::size_t i = 0; i < rounds_.size(); ++i) {
@@ -83,7 +81,6 @@ class RequestQueue {
         return round;
     }
 
-    /// Removes and returns all rounds.
     [[nodiscard]] RequestQueue take_all() { return std::exchange(*this, RequestQueue{}); }
 
    private:

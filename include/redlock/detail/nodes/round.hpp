@@ -58,7 +58,7 @@ struct Suspended : Timer {
     Call* call = nullptr;                  ///< the call that may cancel the wait, if any
     std::coroutine_handle<> continuation;  ///< empty if nobody waits; then the deadline is ignored
 
-    // These belong to the Inbox, under the engine's mutex.
+    // The Inbox owns the members below, and the engine's mutex guards them.
     bool is_submitted = false;
     bool was_resumed = false;  ///< another thread resumed it before it was submitted
     bool is_resuming = false;
@@ -72,8 +72,7 @@ struct Denials {
     std::optional<std::int64_t> holder;
 };
 
-/// Returns the largest group of denials that name the same holder. Denials that name nobody count as one
-/// holder's.
+/// Returns the largest group of denials that name the same holder. Those that name nobody form one group.
 [[nodiscard]] inline Denials most_named_holder(const Ballots& ballots) noexcept {
     Denials most;
     for (const Ballot& one : ballots) {
@@ -111,7 +110,7 @@ enum class WaitFor : std::uint8_t {
     quorum_or_denial,  ///< if no quorum can say yes, it also waits for a quorum's no (R11)
     holder_or_split,   ///< if it is denied, it also waits until the votes show a holder or a split (R39)
     all,               ///< every node has voted
-    all_but_hung,      ///< the same, but a quorum's answers suffice if the others were hung at its start
+    all_but_hung,      ///< like `all`, but a quorum's answers suffice if the others were hung at the start
 };
 
 /// One command sent to all nodes. Late votes still go into the ballots, but do not change the verdict.
@@ -131,8 +130,8 @@ struct Round : Suspended {
     /// If this is set, Deadlines may shorten the wait. `limit` keeps the deadline that the call has set.
     std::optional<Patience> patience;
     TimePoint limit{};
-    /// Set if the request may run twice. It then goes again to a node whose connection ends, and may wait
-    /// until then for the new one (R9).
+    /// Set if the request is safe to run twice. If a node's connection ends, the request is resent, and the
+    /// round may wait for the new connection until this time (R9).
     std::optional<TimePoint> repeat_until;
     Tally tally;
     const Ref<RoundSummary> summary;
@@ -144,16 +143,16 @@ struct Round : Suspended {
     std::optional<std::size_t> arbiter;  ///< the node to ask first; if empty, all are asked at once
     /// False if a whole fleet sends such rounds at once, so that their latency is mostly queueing.
     bool measures_distance = true;
-    bool may_shorten = false;  ///< it is an extension that must not run after a later one
+    bool may_shorten = false;  ///< the round may shorten a ttl, so it must not run after a later extension
 
     Ref<KeyRecords> keys;                      ///< the keys that the round creates, extends or deletes
     std::chrono::nanoseconds key_lifetime{0};  ///< how long the keys last at least, once the command runs
-    /// The votes that granted the keys which this round extends. A yes does not count if the node's clock
-    /// has jumped by more than the drift since then, or since KeyRecords::last_extension (R35).
+    /// The votes that granted the keys which this round extends. A yes does not count if the node's clock has
+    /// jumped by more than the drift since that grant or, if there is one, KeyRecords::last_extension (R35).
     Ref<const RoundSummary> granted_by;
 
     std::int64_t raise_to = 0;  ///< unless this is 0, a node that says yes raises its counters to it (R52)
-    /// If this is not 0, the round cuts a longer reconnect delay down to it (R22).
+    /// If this is not 0, the round limits each node's reconnect delay to this time (R22).
     std::chrono::milliseconds reconnect_within{0};
     /// If this is not 0, connections that are silent for this long are replaced (R19).
     std::chrono::nanoseconds silence_limit{0};
@@ -167,13 +166,12 @@ struct Round : Suspended {
     [[nodiscard]] std::chrono::nanoseconds age(TimePoint now) const noexcept {
         return now - asked_at - held_up;
     }
-    /// Returns when its patience began.
+    /// Returns the time from which the round's timeout counts.
     [[nodiscard]] TimePoint timed_from() const noexcept { return started + held_up; }
 
     [[nodiscard]] bool lost_connection() const {
         return any_of(ballots, [](const Ballot& ballot) { return ballot.lost_connection; });
     }
-    /// Returns true if it is an acquire that has lost a connection, and no quorum has answered.
     [[nodiscard]] bool is_interrupted_acquire() const {
         return command.kind() == Command::Kind::acquire && tally.answered() < tally.quorum() &&
                lost_connection();
@@ -186,16 +184,15 @@ struct Round : Suspended {
         tally.count(vote);
     }
 
-    /// Leaves a node out. It counts as a no, so that the round does not take it for one that has failed.
+    /// Leaves a node out of the round. The node counts as a no, so that it is not mistaken for a failed node.
     void skip(std::size_t node) { set_vote(node, Vote::denied); }
 
-    /// Frees the values of a summary that is kept for its votes.
+    /// Frees the ballots' values. Call this if `summary` is kept only for its votes.
     void forget_values() noexcept {
         for (Ballot& ballot : ballots) ballot.values.clear();
     }
 
-    /// Returns how long the keys may last after this answer. An extension may find a longer ttl than it asked
-    /// for.
+    /// Returns how long the keys may last after this answer. An extension may report a longer existing ttl.
     [[nodiscard]] std::chrono::nanoseconds key_lifetime_after(const Ballot& answer,
                                                               const Options& options) const {
         std::chrono::nanoseconds longest = key_lifetime;
@@ -214,8 +211,8 @@ struct Round : Suspended {
         return traits().makes_keys && (!keys || keys->is_unwanted);
     }
 
-    /// Returns true if a reply may call for another request even after the verdict: the script's text, or the
-    /// release once more.
+    /// Returns true if the reply may require a resend even after the verdict: after NOSCRIPT, or if the node
+    /// refuses a release.
     [[nodiscard]] bool may_need_resend() const noexcept {
         return command.script() != nullptr && (traits().may_run_late || traits().makes_keys);
     }

@@ -9,23 +9,25 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// A node's best recent round trip. It falls at once. It rises only after several slower round trips that
-/// follow one another, so a stall counts once, however many requests it delays.
+/// A node's best recent round trip. The value falls at once. It rises only after several slower round trips
+/// that do not overlap, so a stall counts once, however many requests it delays.
 class RoundTrip {
    public:
     explicit RoundTrip(std::chrono::nanoseconds at_login = {}) noexcept : best_{at_login} {}
 
     [[nodiscard]] std::chrono::nanoseconds best() const noexcept { return best_; }
 
-    /// Notes an answer, and returns true if best() has changed. If no call was waiting for the answer, it may
-    /// have been read late, so it `is_exact` only as an upper bound.
+    /// Records an answer, and returns true if best() may have changed. `is_exact` is false if `answered` is
+    /// only an upper bound, for example because no call was waiting and the answer may have been read late.
     bool note(TimePoint asked, TimePoint answered, bool is_exact) noexcept {
         const std::chrono::nanoseconds took = std::max(std::chrono::nanoseconds{0}, answered - asked);
         if (took <= best_) return set(took);
         best_of_slower_ = std::min(best_of_slower_, took);
         if (!is_exact || (slower_ > 0 && !has_passed(last_answered_, asked))) return false;
         last_answered_ = answered;
-        return ++slower_ == slower_to_rise && set(best_of_slower_);
+        ++slower_;
+        if (slower_ != slower_to_rise) return false;
+        return set(best_of_slower_);
     }
 
    private:

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Learns how long a quorum may take, from one that has answered too late for a call (R68).
+// Learns how long a quorum may take, from a round whose quorum answered too late for its call (R68).
 #pragma once
 
 #include <atomic>
@@ -17,27 +17,27 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Follows one late round at a time, until a quorum has answered it or no longer can. Driver only, except for
-/// round_trip().
+/// Tracks one late round at a time, until a quorum has answered that round or no longer can. Driver only,
+/// except for round_trip().
 class SlowQuorumEstimate {
    public:
     SlowQuorumEstimate(const Context& context, const std::vector<Node>& nodes)
         : context_{context}, nodes_{nodes} {}
 
-    /// Returns the time that counts as the round trip, or 0 if no quorum has been late.
+    /// Returns the learned time, which timeouts use as the round trip, or 0 if no quorum has been late.
     [[nodiscard]] std::chrono::nanoseconds round_trip() const noexcept {
         return learned_.load(std::memory_order_relaxed);
     }
 
-    /// Returns true while a driver must read the replies, so that their time is true.
+    /// Returns true while a late round is tracked. A driver must keep reading then, to time the replies.
     [[nodiscard]] bool awaits_answers() const noexcept { return round_ != nullptr; }
 
     /// The round has no quorum by its usual deadline. `best` is the best recent round trip to a quorum.
     void on_late(Round& round, std::chrono::nanoseconds best, TimePoint now) {
         if (round_ || !is_of_call(round)) return;
-        if (round.age(now) < context_.options().node_timeout / 2) return;  // its call has cut it short
+        if (round.age(now) < context_.options().node_timeout / 2) return;  // the call allowed too little time
         usual_ = patience_at(best);
-        if (patience_at(usual_) == usual_) return;  // it is constant, or at its maximum
+        if (patience_at(usual_) == usual_) return;  // the timeout is fixed, or at its maximum
         round_ = RoundPtr{&round};
         on_vote(round, now);
     }
@@ -46,7 +46,7 @@ class SlowQuorumEstimate {
         if (&round == round_.get()) count_answers(now);
     }
 
-    /// If another quorum serves later rounds, the missing nodes are only a minority.
+    /// Stops tracking if a later round succeeds, because the slow nodes are then only a minority.
     void on_success(const Round& round) {
         if (round_ && !has_passed(round.asked_at, round_->asked_at)) round_.reset();
     }

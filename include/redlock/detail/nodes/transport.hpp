@@ -25,7 +25,7 @@ enum class Scripts : std::uint8_t {
     never,    ///< neither, so a lock that it grants could not be extended or released
 };
 
-/// Where the seeds have found a node's master. It serves only reports.
+/// Where the seeds have found a node's master. Used only for reports.
 struct Placement {
     std::string master{};                 ///< host:port; empty if the URI names the server itself
     std::optional<std::int64_t> epoch{};  ///< of the master's configuration
@@ -49,14 +49,14 @@ struct NodeInfo {
     std::optional<std::string> promotion{};
     bool is_promotion_recent = false;                                ///< the promotion may have just happened
     std::optional<CertificateDates> certificate{};                   ///< see TlsSession::peer_certificate()
-    ConditionalDelete conditional_delete = ConditionalDelete::none;  ///< what its version has
-    bool was_promoted = false;                                       ///< it shows a promotion, however old
-    /// The age of its mark (R43), truncated like the uptime. It is unset if the node keeps no mark.
+    ConditionalDelete conditional_delete = ConditionalDelete::none;  ///< what the server's version offers
+    bool was_promoted = false;                                       ///< INFO shows a promotion, however old
+    /// The age of the node's mark (R43), truncated like the uptime. Unset if the node keeps no mark.
     std::optional<std::chrono::seconds> marked_for{};
     std::string lists_key{};  ///< where clients announce their lists (R44); empty if they do not
     Placement placement{};
     std::chrono::nanoseconds round_trip{0};  ///< as the login measured it; 0 if unknown
-    /// False if the sentinels still name the run ID of its predecessor. It then gets no new keys (R58).
+    /// False if the sentinels still name the previous server's run ID. The node then gets no new keys (R58).
     bool is_identified = true;
     Product product{};
     /// See UnsafeNodeEvent. The login asks only if there is an observer.
@@ -66,27 +66,25 @@ struct NodeInfo {
 
 /// The result of send() or connect().
 enum class Sent : std::uint8_t {
-    accepted,    ///< it will be written in order; a reply or on_down() follows
+    accepted,    ///< the request will be written in order; a reply or on_down() follows
     connecting,  ///< not sent: wait for on_up() or on_down()
     down,        ///< not sent, and no connect is in progress: see fault()
 };
 
-/// Why there is no connection to a node, as a vote, as text and as a cause.
+/// Why a node has not answered, as a vote, as text and as a cause.
 struct Fault {
     Vote vote = Vote::unreachable;
     std::string_view text;
     Cause cause = Cause::other;
 };
 
-/// A replica has no vote.
 inline constexpr Fault not_a_master{Vote::refused, "it is a replica, not a master", Cause::replica};
-/// Neither has a sentinel.
 inline constexpr Fault a_sentinel{Vote::refused, "it is a sentinel: use redis+sentinel://HOST:PORT/NAME",
                                   Cause::sentinel};
-/// These join a master's address and the seed that named it, after a reason.
+/// In an error text, one of these stands between a master's address and the seed that named it.
 inline constexpr std::string_view named_by_sentinel = ", the master according to sentinel ";
 inline constexpr std::string_view named_by_seed = ", the master according to seed ";
-/// One of these follows the seed, and says which of the master's addresses it is.
+/// In an error text, one of these follows the seed, and says which of the master's addresses was tried.
 namespace address_origin {
 inline constexpr std::string_view ip = ", by its IP address";
 inline constexpr std::string_view hostname = ", by its host name";
@@ -99,7 +97,7 @@ inline constexpr Fault a_stranger{Vote::refused, "another server answers at the 
                                   Cause::stranger};
 inline constexpr Fault backlog_full{Vote::timeout, "it has too many unanswered requests",
                                     Cause::backlog_full};
-/// These start the reason if a node runs no scripts. The node's own error follows.
+/// An error text starts with one of these if a node runs no scripts. The node's own error follows.
 inline constexpr std::string_view no_release = "it cannot run the script that releases locks: ";
 inline constexpr std::string_view no_scripts = "it runs no scripts: ";
 
@@ -107,11 +105,11 @@ inline constexpr std::string_view no_scripts = "it runs no scripts: ";
 struct TransportEvents {
     /// The transport starts to wait. Until on_awake() it touches none of its state, except what it waits on.
     virtual void on_waiting() = 0;
-    /// The wait is over, and the reports follow. Returns false if another thread has taken over; this poll()
-    /// then returns without reporting.
+    /// The wait is over, and the other events follow. Returns false if another thread has taken over; this
+    /// poll() then returns without reporting.
     [[nodiscard]] virtual bool on_awake() = 0;
-    /// Returns false if even a node that refuses locks gives the reply that is due next. It must then not end
-    /// the backoff (R22).
+    /// Returns false if even a node that refuses locks would answer the oldest request in flight. Such a
+    /// reply must not reset the reconnect backoff (R22).
     [[nodiscard]] virtual bool next_reply_counts(std::size_t /*node*/) { return true; }
     virtual void on_reply(std::size_t node, const Reply& reply) = 0;
     /// A connection that connect() announced is ready. It is either new, with nothing in flight, or the
@@ -126,8 +124,8 @@ struct TransportEvents {
     ~TransportEvents() = default;
 };
 
-/// The seam between the library and its connections to N nodes. Any thread may call wake(); the rest allow
-/// one thread at a time, unless noted. Only poll() blocks. Only std::bad_alloc is thrown.
+/// The library's connections to N nodes. Any thread may call wake(), size() and endpoint(). The rest allow
+/// one thread at a time, unless noted. Only poll() blocks. Only std::bad_alloc is thrown, unless noted.
 class TransportBase {
    public:
     using Timeout = std::optional<std::chrono::nanoseconds>;
@@ -147,9 +145,9 @@ class TransportBase {
     /// Submits one request. Without a connection it starts to connect, unless the backoff forbids that.
     virtual Sent send(std::size_t node, std::string_view request) = 0;
     /// Like send(), but without a request. `accepted` means that the node is connected to a server that may
-    /// vote. If that needs confirming first (is it still the master?), connect() does not accept until then.
-    /// send() does not wait for the confirmation, so meanwhile use it only for requests that are safe on any
-    /// server.
+    /// vote. If the seeds must first confirm that the server is still the master, connect() returns
+    /// `connecting` until then. send() does not wait for that confirmation, so meanwhile use send() only for
+    /// requests that are safe on any server.
     virtual Sent connect(std::size_t node) = 0;
     [[nodiscard]] virtual Fault fault(std::size_t node) const = 0;
     /// Returns what is wrong with the node's seeds, or an empty string.
@@ -162,11 +160,11 @@ class TransportBase {
     virtual void drop(std::size_t node, const Fault& fault) = 0;
     /// While `is_wanted`, poll() connects to the node by itself, as often as the backoff allows.
     virtual void keep_trying(std::size_t node, bool is_wanted) = 0;
-    /// Cuts the node's current reconnect delay down to `longest`.
+    /// Limits the node's current reconnect delay to `longest`.
     virtual void shorten_backoff(std::size_t /*node*/, std::chrono::milliseconds /*longest*/) {}
-    /// Until the node next sends anything, a new connection replaces one that is silent for `longest` (R19).
+    /// Replaces the connection if it stays silent for `longest`. Any data from the node ends the limit (R19).
     virtual void limit_silence(std::size_t /*node*/, std::chrono::nanoseconds /*longest*/) {}
-    /// If no thread has been polling, the next polls leave the node's seeds alone, until connect() is called.
+    /// If no thread has been polling, the next polls do not query the node's seeds until connect() is called.
     virtual void spare_seeds(std::size_t /*node*/) {}
 
     // ---- all nodes ---------------------------------------------------------------------------------
@@ -180,7 +178,7 @@ class TransportBase {
     [[nodiscard]] virtual bool poll(TransportEvents& events, Timeout timeout) = 0;
     virtual void wake() = 0;
     /// A second thread calls this if the thread in poll() does not return despite an event or its timeout.
-    /// That poll() will then return without reporting. Returns false if it has no reason to return yet.
+    /// That poll() will then return without reporting. Returns false if that poll() is not yet due to return.
     [[nodiscard]] virtual bool take_over() = 0;
     /// Subscribes to a channel on all nodes, on separate connections, and stays subscribed. An empty name
     /// unsubscribes.

@@ -36,7 +36,7 @@ inline void apply_clock_jump(const Round& round, std::size_t node, const ClockWa
     answer.text = describe_jump(clock_watch.last_jump()->by, clock_watch.last_jump()->is_of_another_server);
 }
 
-/// A no to a repeated release does not count, because the first one may have deleted the keys (R9).
+/// A no to a repeated release does not count, because the first copy may have deleted the keys (R9).
 inline void apply_repeat(const Round& round, std::size_t node, Ballot& answer) {
     if (!round.ballots[node].lost_connection || !round.traits().is_release) return;
     if (answer.vote == Vote::granted || !is_answer(answer.vote)) return;

@@ -19,7 +19,7 @@ inline int checked(int result, const char* what) {
     return result;
 }
 
-/// The two codes are equal on most systems, and g++ warns if one condition tests both.
+/// EAGAIN and EWOULDBLOCK are equal on most systems, and g++ warns if one condition tests both.
 [[nodiscard]] inline bool would_block(int error) noexcept {
     if (error == EAGAIN) return true;
     return error == EWOULDBLOCK;

@@ -22,7 +22,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail { namespace on_linux {
 
-/// If time_t has 32 bits, a time of more than 68 years comes out shorter.
+/// If time_t has 32 bits, the result is capped at 68 years.
 [[nodiscard]] inline timespec timespec_of(std::chrono::nanoseconds time) noexcept {
     using Seconds = std::chrono::duration<time_t>;
     using Fraction = std::chrono::duration<decltype(timespec::tv_nsec), std::nano>;
@@ -46,7 +46,7 @@ class WakeUp {
 
     void wake() const noexcept {
         const std::uint64_t one = 1;
-        [[maybe_unused]] const auto written = ::write(fd(), &one, sizeof one);  // a full one is readable too
+        [[maybe_unused]] const auto written = ::write(fd(), &one, sizeof one);  // if full, it is readable
     }
 
     void clear() const noexcept {
@@ -87,8 +87,8 @@ class OuterHandle {
         set_timer(until);
     }
 
-    /// Stops watching a socket. Call it before closing one: if a forked child has a copy, the kernel would
-    /// keep watching it, and there would be no way to remove it.
+    /// Stops watching a socket. Call this before closing the socket. Otherwise, if a forked child has a copy,
+    /// epoll would keep watching it, and we could no longer remove it.
     void forget(int fd) noexcept {
         const std::lock_guard lock{mutex_};
         const auto has_fd = [fd](const Watched& known) { return known.fd == fd; };

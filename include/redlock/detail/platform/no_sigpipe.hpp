@@ -12,7 +12,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Suppresses SIGPIPE on this thread while it lives. On some systems the sigset functions are macros.
+/// Suppresses SIGPIPE on this thread while it exists. The sigset functions have no `::`: they may be macros.
 class NoSigpipe {
    public:
     NoSigpipe() noexcept {
@@ -24,8 +24,8 @@ class NoSigpipe {
     NoSigpipe& operator=(const NoSigpipe&) = delete;
     ~NoSigpipe() {
         if (!was_pending_ && is_pending()) {
-            // The signal may be the process's, and another thread may take it first. Then sigwait() would
-            // block forever. Two signals for one thread merge, so it is safe to add one.
+            // The signal may be pending for the whole process, and another thread may take it first. Then
+            // sigwait() would block forever, so we raise one here. It merges with one that is already ours.
             ::pthread_kill(::pthread_self(), SIGPIPE);
             int taken = 0;
             ::sigwait(&pipe_, &taken);
@@ -45,9 +45,9 @@ class NoSigpipe {
     const bool was_pending_ = is_pending();
 };
 
-/// macOS sends SIGPIPE to the process, so NoSigpipe is not enough there. This turns the signal off for the
-/// socket, for good. If it returns false, do not write: the connection has ended, and macOS refuses the
-/// option.
+/// macOS sends SIGPIPE to the whole process, so NoSigpipe is not enough there. This disables the signal for
+/// the socket permanently. If it returns false, do not write: macOS refuses the option once the connection
+/// has ended.
 [[nodiscard]] inline bool disable_sigpipe([[maybe_unused]] int socket) noexcept {
 #ifdef SO_NOSIGPIPE
     const int on = 1;

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Chooses between Linux's own system calls and portable ones. Both headers define the same names.
 //
-// REDLOCK_POSIX selects the portable ones on Linux too, to test them. It must be the same for a whole
-// program.
+// To test the portable calls on Linux, define REDLOCK_POSIX in every translation unit of the program.
 #pragma once
 
 #if defined(__linux__) && !defined(REDLOCK_POSIX)

@@ -24,7 +24,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail { namespace on_posix {
 
-/// poll() counts whole milliseconds, so this may return up to one late.
+/// poll() counts whole milliseconds, so this may return up to 1 ms late.
 inline void wait(std::vector<pollfd>& watched, std::optional<std::chrono::nanoseconds> timeout) noexcept {
     using std::chrono::milliseconds;
     milliseconds limit{-1};
@@ -61,8 +61,7 @@ class WakeUp {
     Descriptor writer_;
 };
 
-/// POSIX has no descriptor that stands for others. So a thread polls the sockets, and makes a pipe readable
-/// until the next watch().
+/// POSIX has no epoll, so a thread polls the sockets. An event makes a pipe readable until the next watch().
 class OuterHandle {
    public:
     OuterHandle() = default;
@@ -99,7 +98,7 @@ class OuterHandle {
         interrupt();
     }
 
-    /// Ends the thread's poll(), which would keep the socket open. The loop then calls watch() again.
+    /// Ends the thread's poll(), which would keep the socket open. The event loop then calls watch() again.
     void forget(int /*fd*/) const noexcept { interruption_.wake(); }
 
    private:
@@ -121,7 +120,7 @@ class OuterHandle {
         }
     }
 
-    // The next two need the mutex.
+    // interrupt() and set() need the mutex.
     void interrupt() noexcept {
         interruption_.wake();
         changed_.notify_one();
@@ -132,7 +131,8 @@ class OuterHandle {
         const bool was_readable = is_signalled_ || has_fired_;
         reason = value;
         if (was_readable == (is_signalled_ || has_fired_)) return;
-        was_readable ? readable_.clear() : readable_.wake();
+        if (was_readable) return readable_.clear();
+        readable_.wake();
     }
 
     WakeUp readable_;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The limit on the path of a unix socket. hiredis would silently cut a longer path.
+// The limit on the path of a unix socket. hiredis would silently truncate a longer path.
 #pragma once
 
 #include <sys/un.h>

@@ -10,9 +10,9 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 struct BacklogShares {
     std::size_t whole = 0;
 
-    /// All asynchronous and background tasks. Extensions may fill it. The rest is for blocking calls.
+    /// For all asynchronous and background tasks; extensions may take all of it. Blocking calls get the rest.
     [[nodiscard]] constexpr std::size_t window() const noexcept { return whole * 3 / 4; }
-    /// These three are parts of the window.
+    /// async_calls(), repairs() and early_renewals() are parts of window().
     [[nodiscard]] constexpr std::size_t async_calls() const noexcept { return whole / 4; }
     [[nodiscard]] constexpr std::size_t repairs() const noexcept { return whole / 8; }
     [[nodiscard]] constexpr std::size_t early_renewals() const noexcept { return whole / 16; }
@@ -29,7 +29,7 @@ struct BacklogShares {
 
     /// Releases that no caller waits for. Releases have a backlog of their own, of the same size.
     [[nodiscard]] constexpr std::size_t background_releases() const noexcept { return whole / 4; }
-    /// Pending releases fill one of this many portions of that backlog.
+    /// Pending releases fill at most 1 / pending_release_portions of the backlog for releases.
     static constexpr std::size_t pending_release_portions = 8;
 };
 

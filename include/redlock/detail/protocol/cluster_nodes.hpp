@@ -46,7 +46,7 @@ class ClusterMember {
         return false;
     }
 
-    /// A slot is listed as "5" or within "0-99". A slot that is being imported does not count.
+    /// Returns true if the member lists the slot, as "5" or in "0-99". A slot being imported does not count.
     [[nodiscard]] bool specs(std::uint16_t slot) const noexcept {
         for (std::string_view rest = slots_; !rest.empty();) {
             std::string_view range = take_field(rest, ' ');
@@ -61,13 +61,13 @@ class ClusterMember {
 
     [[nodiscard]] bool has_slots() const noexcept { return !slots_.empty() && !slots_.starts_with('['); }
 
-    /// Only the server's own line shows this, as "[5->-id]".
+    /// Only the line of the server that replied shows a migration, as "[5->-id]".
     [[nodiscard]] bool is_migrating(std::uint16_t slot) const {
         return slots_.find(joined({"[", slot, "->-"})) != std::string_view::npos;
     }
 
     std::string_view id;
-    std::string_view ip;  ///< empty until the server has met another
+    std::string_view ip;  ///< empty until the server has met another member
     std::string_view port;
     std::string_view hostname;  ///< empty unless the server announces one
     std::int64_t epoch = -1;
@@ -89,7 +89,7 @@ class ClusterMember {
 }
 
 /// Returns true if the server that gave this reply is the member `id`. A proxy may stand for several members
-/// at one address, or flag none as itself. It must then say that `id` is the master of the slot.
+/// at one address, or flag none as "myself". Its reply must then say that `id` is the master of the slot.
 [[nodiscard]] inline bool is_view_of_master(std::string_view nodes, std::string_view id, std::uint16_t slot) {
     const std::optional<ClusterMember> master = master_of(slot, nodes);
     const bool names_master = master && master->id == id;
@@ -101,7 +101,6 @@ class ClusterMember {
     return names_master;
 }
 
-/// Returns how many masters have slots.
 [[nodiscard]] inline std::size_t count_shards(std::string_view nodes) noexcept {
     std::size_t count = 0;
     while (!nodes.empty()) {

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The commands that nodes receive: their encoding, their traits, and a builder for each. The scripts are in
-// scripts.hpp, the replies in reply.hpp.
+// The commands that nodes receive: their encoding, traits and builders. See also scripts.hpp and reply.hpp.
 #pragma once
 
 #include <algorithm>
@@ -56,7 +55,7 @@ class Command {
         request_.finish();
     }
 
-    /// It releases one resource and notifies nobody, so a conditional delete does the same.
+    /// True if the command releases one resource and notifies nobody, so a conditional delete can replace it.
     bool is_simple_release = false;
 
     [[nodiscard]] Kind kind() const noexcept { return kind_; }
@@ -114,23 +113,23 @@ struct CommandTraits {
     ReplyForm reply = ReplyForm::number;
     /// In place of a number, a yes may be an array with this many values.
     std::size_t values_in_yes = 0;
-    /// It asks to set or extend keys, so its answer shows whether the node is usable for locking.
+    /// The answer shows whether the node is usable for locking. True for acquire, extend and will.
     bool holds_keys = false;
-    /// It may create a lease's keys, so it is not sent once their release has started.
+    /// The command may create a token's keys, so it is not sent once their release has started.
     bool makes_keys = false;
-    /// A node that may have forgotten earlier locks must not run it (R25).
+    /// A node that may have forgotten earlier locks must not run the command (R25).
     bool obeys_quarantine = false;
-    /// It deletes the keys of a lease: it stays pending until the node confirms it.
+    /// The command deletes a token's keys, and stays pending until the node confirms it.
     bool is_release = false;
-    /// It is harmless however late it runs.
+    /// The command is harmless however late it runs.
     bool may_run_late = false;
-    /// It may be sent to test for a refusal, so a refusal says nothing new about the connection.
+    /// The command may be sent to test for a refusal, so a refusal says nothing new about the connection.
     bool may_be_refused = false;
-    /// If a quarantine is configured, role_request follows it (R25).
+    /// If a quarantine is configured, role_request follows the command (R25).
     bool checks_role = false;
-    /// A node that refuses locks still answers it, so its answer must not end the backoff (R22).
+    /// Even a node that refuses locks answers the command, so the answer must not reset the backoff (R22).
     bool is_always_answered = false;
-    /// An idle client sends it, so it causes neither a TIME nor a query of the seeds (R64).
+    /// An idle client sends the command, so it triggers neither a TIME nor a query of the seeds (R64).
     bool goes_alone = false;
 };
 
@@ -184,7 +183,6 @@ static_assert([] {
     return writer;
 }
 
-/// The fencing arguments of an acquire.
 struct FenceRequest {
     std::chrono::milliseconds ttl{0};           ///< the counters' ttl, unless the lease is longer
     std::span<const std::int64_t> proposals{};  ///< one per resource; empty without fencing
@@ -239,8 +237,8 @@ struct FenceRequest {
     return {Command::Kind::commit, std::move(writer), &commit_script};
 }
 
-/// Builds an extend or a restore, which take the same arguments. With `exactly`, an extension may shorten
-/// the lease. `fences` are the ceilings, and an extension raises them to `raise_to` unless that is 0.
+/// Builds an extend or a restore, which take the same arguments. With `exactly`, an extension may shorten the
+/// lease. `fences` are the ceilings. If `raise_to` is not 0, an extension raises them to that value.
 [[nodiscard]] inline Command hold_command(Command::Kind kind, const LockSpec& spec, const Token& token,
                                           std::chrono::milliseconds ttl, std::chrono::milliseconds fence_ttl,
                                           std::span<const std::int64_t> fences, bool exactly = false,
@@ -287,11 +285,15 @@ enum class ConditionalDelete : std::uint8_t {
     RequestWriter writer;
     writer.arg(is_delex ? "DELEX" : "DELIFEQ").secret(arguments[3]);
     if (is_delex) writer.arg("IFEQ");
-    token_suffix.empty() ? writer.secret(arguments[4]) : writer.secret(joined({arguments[4], token_suffix}));
+    if (token_suffix.empty()) {
+        writer.secret(arguments[4]);
+    } else {
+        writer.secret(joined({arguments[4], token_suffix}));
+    }
     return {Command::Kind::release, std::move(writer)};
 }
 
-/// What a waiter leaves to a rival until its counters have risen (R74): its resources, or one permit.
+/// The resources, or one permit, that a waiter leaves to a rival until their counters have risen (R74).
 struct Yielded {
     std::size_t permit = 0;
     std::span<const std::int64_t> counters{};  ///< empty without fencing
@@ -322,14 +324,12 @@ struct Yielded {
     return {Command::Kind::peek, std::move(writer), &peek_script};
 }
 
-/// Loads a script without running it.
 [[nodiscard]] inline Command load_command(const Script& script) {
     RequestWriter writer;
     writer.arg("SCRIPT").arg("LOAD").arg(text_of(script));
     return {Command::Kind::load, std::move(writer)};
 }
 
-/// Reads the node's wall clock.
 [[nodiscard]] inline Command time_command() {
     RequestWriter writer;
     writer.arg("TIME");

@@ -12,8 +12,8 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// lua::set_counter has the same number.
 inline constexpr std::chrono::milliseconds counter_margin{1000};
 
-/// Adds up to a sixteenth to Options::fence_ttl, and at most an hour. Clients of 0.4 rely on that: they do
-/// not renew a counter that was written in the same `period` of the wall clock.
+/// Adds up to a sixteenth to Options::fence_ttl, and at most an hour. Clients of version 0.4 rely on this
+/// slack: they do not renew a counter that was written in the same `period` of the wall clock.
 ///
 /// The requests within one `step` ask for the same expiry, so a node seldom has to set it. A longer step
 /// would let many counters expire at once.

@@ -13,7 +13,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Returns true if the error's first word is one of these codes. Use it for commands that are no script.
+/// Returns true if the error's first word is one of these codes. For errors from scripts, use has_code().
 [[nodiscard]] inline bool begins_with_any(std::string_view error,
                                           std::initializer_list<std::string_view> codes) noexcept {
     for (const std::string_view code : codes) {
@@ -51,7 +51,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 }
 
 /// Returns true for an error that means "not allowed" or "unknown", and so will recur. Other codes (BUSY,
-/// LOADING, MASTERDOWN) describe a passing state of the server. Proxies leave the code out.
+/// LOADING, MASTERDOWN) describe a temporary state. An error without a code, as from a proxy, will recur too.
 [[nodiscard]] inline bool is_lasting_refusal(std::string_view text) noexcept {
     if (begins_with_any(text, {"NOPERM", "ERR"})) return true;
     for (const char character : text.substr(0, text.find(' '))) {
@@ -73,8 +73,8 @@ namespace redlock { inline namespace v0_6 { namespace detail {
            });
 }
 
-/// Returns true if another announcement would be refused too. Nothing depends on one, so this takes any word
-/// that starts like such a code, as a proxy's "ERROR:" does.
+/// Returns true if another announcement would be refused too. Nothing depends on announcements, so a loose
+/// match is enough: any word that starts with one of these codes counts, such as a proxy's "ERROR:".
 [[nodiscard]] inline bool refuses_announcements(std::string_view error) noexcept {
     for (const std::string_view code : {"NOPERM", "ERR", "FOREIGN", "WRONGTYPE"}) {
         if (error.starts_with(code)) return true;
@@ -87,7 +87,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return error.starts_with("WRONGTYPE") || error.starts_with("ERR Key should be of string type");
 }
 
-/// Some managed services forbid TIME in scripts. Their error does not name the command, so we add this.
+/// Some managed services forbid TIME in scripts. Their error names no command, so we add no_time_in_scripts.
 [[nodiscard]] inline bool is_forbidden_in_scripts(std::string_view error) noexcept {
     return error.find("not allowed from script") != std::string_view::npos;
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Lists the scripts, and names them for EVALSHA.
+// Lists the scripts, and computes their SHAs for EVALSHA.
 #pragma once
 
 #include <array>
@@ -30,12 +30,11 @@ static_assert(
     }(),
     "number the scripts by their position");
 
-/// A connection loads these before its first request. It loads any other before its first use.
+/// A connection loads these scripts before its first request, and each other script before its first use.
 inline constexpr std::span<const Script* const> loaded_scripts =
     std::span{every_script}.first<peek_script.index>();
 
-/// The text and the SHA of every script. Making them at compile time would cost each file that includes this
-/// two seconds.
+/// The text and SHA of every script. Computing them at compile time would add 2 s per translation unit.
 class JoinedScripts {
    public:
     /// The first call joins and hashes them all, and allocates nothing. Thread-safe.

@@ -10,9 +10,9 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail { namespace fast_path {
 
-// An acquire's fast path has three parts, because a function for the second would cost more.
+// An acquire's fast path has three parts. The second is shared as text, because a Lua function costs more.
 
-/// The first part sets `proposal` if the request qualifies. A reader does if nobody holds or waits.
+/// Part 1 sets `proposal` if the request qualifies. A reader qualifies if nobody holds the resource or waits.
 inline constexpr std::string_view writer_proposes = R"(
 local try, keys, args = redis.pcall, KEYS, ARGV
 local proposal, numbers = #keys == 2 and args[4], args[5] or 1)";
@@ -21,8 +21,8 @@ local try, keys, args = redis.pcall, KEYS, ARGV
 local is_usual = #keys == 3 and args[2] == '1' and args[3] ~= '0'
 local proposal, numbers = is_usual and try('EXISTS', keys[1], args[7] or keys[1]) == 0 and args[6], 1)";
 
-/// The second sets `left` to the counter's PTTL if the proposal is its next value; see lua::next_values. It
-/// leaves a counter with a leading zero to the general script.
+/// Part 2 sets `left` to the counter's PTTL if the proposal is the counter's next value; see
+/// lua::next_values. A counter with a leading zero is left to the general script.
 inline constexpr std::string_view counter_agrees = R"(
 local counter, left = proposal and try('GET', keys[2])
 if counter then
@@ -33,7 +33,7 @@ elseif proposal then
   left = seconds and step - numbers >= 0 and step <= (seconds + 86400) * 1000000 and -2
 end)";
 
-/// The third takes the resource. It grants with the fencing value as text, in place of {1, value}.
+/// Part 3 takes the resource. Its reply to a grant is the fencing value as text, in place of {1, value}.
 inline constexpr std::string_view acquire = R"(
 if left then
   local set = try('SET', keys[1], args[1], 'NX', 'PX', args[2])
@@ -50,7 +50,7 @@ if reading and redis.call('SET', keys[1], reading, 'NX', 'PX', args[3]) then
   return proposal
 end)";
 
-/// A writer gains time, and its counter is at the ceiling. GT came with Redis 7, as did REDIS_VERSION_NUM.
+/// Applies if a writer's ttl grows and its counter equals the ceiling. GT and REDIS_VERSION_NUM need Redis 7.
 inline constexpr std::string_view extend = R"(
 if redis.REDIS_VERSION_NUM then
   local try, keys, args = redis.pcall, KEYS, ARGV
@@ -62,7 +62,7 @@ if redis.REDIS_VERSION_NUM then
   end
 end)";
 
-/// The sole reader gains time, and its counter is at the ceiling.
+/// Applies if the sole reader's ttl grows and its counter equals the ceiling.
 inline constexpr std::string_view reader_extend = R"(
 if redis.REDIS_VERSION_NUM and #KEYS == 3 and ARGV[2] == '1' and (#ARGV == 5 or ARGV[6] == 'exactly') then
   local floor, sole = string.match(tostring(redis.pcall('GET', KEYS[1])), '^redlock:readers (%d+) (.*)$')
@@ -73,7 +73,7 @@ if redis.REDIS_VERSION_NUM and #KEYS == 3 and ARGV[2] == '1' and (#ARGV == 5 or 
   end
 end)";
 
-/// A writer releases a name that nobody waits for.
+/// Applies if a writer releases a resource that nobody waits for.
 inline constexpr std::string_view release = R"(
 if #KEYS == 1 then
   local try, key, queue = redis.pcall, KEYS[1], ARGV[2]
@@ -85,7 +85,7 @@ if #KEYS == 1 then
   end
 end)";
 
-/// The sole reader leaves a name that nobody waits for.
+/// Applies if the sole reader releases a resource that nobody waits for.
 inline constexpr std::string_view leave = R"(
 if ARGV[2] == '1' and ARGV[3] == '0' and not (ARGV[4] and redis.pcall('EXISTS', ARGV[4]) == 1) then
   local value = redis.pcall('GET', KEYS[1])

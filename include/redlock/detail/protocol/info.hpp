@@ -26,7 +26,6 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return mode.empty() ? info_field(info, "server_mode") : mode;
 }
 
-/// Returns true if `version`, such as "8.4.1", is at least major.minor.
 [[nodiscard]] inline bool is_at_least(std::string_view version, std::uint64_t major,
                                       std::uint64_t minor) noexcept {
     const std::size_t dot = version.find('.');
@@ -45,9 +44,9 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return role.empty() || role == "master";
 }
 
-/// Returns an id of the server's last promotion from INFO replication, or an empty string. A promotion draws
-/// a new master_replid and sets second_repl_offset. The first replica and a freed backlog also change the id,
-/// but they reset that offset to -1.
+/// Returns an ID for the server's last promotion from INFO replication, or an empty string. A promotion sets
+/// a new master_replid and second_repl_offset. Attaching the first replica or freeing the replication backlog
+/// also changes master_replid, but resets that offset to -1.
 [[nodiscard]] inline std::string_view promotion_of(std::string_view info) noexcept {
     const std::string_view offset = info_field(info, "second_repl_offset");
     return offset.empty() || offset == "-1" ? std::string_view{} : info_field(info, "master_replid");

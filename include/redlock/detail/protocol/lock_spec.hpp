@@ -18,16 +18,16 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Returns the pieces of a key in the resource's hash slot, which its first '{…}' decides if it has one. No
-/// two names share a key.
+/// Returns the pieces of a key in the same hash slot as the resource. If the resource has a hash tag ('{…}'),
+/// the first one decides the slot. No two resources get the same key.
 ///
 /// The exception is a name with a '}' but no such tag, such as `a}b` or `{}x`. A tag ends at its first '}',
 /// so no tag can cover the whole name, and a server in cluster mode answers CROSSSLOT.
 [[nodiscard]] inline std::array<std::string_view, 4> companion_key(std::string_view resource,
                                                                    std::string_view suffix) {
     const bool is_tagged = !hash_tag_of(resource).empty();
-    return {is_tagged ? "" : "{", resource,
-            is_tagged ? "::" : "}:", suffix};  // "x" and "{x}" are two resources
+    // The separators differ, because "x" and "{x}" are two resources.
+    return {is_tagged ? "" : "{", resource, is_tagged ? "::" : "}:", suffix};
 }
 
 /// Returns the key of a resource's fencing counter.
@@ -37,13 +37,11 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return joined({pieces[0], pieces[1], pieces[2], pieces[3]});
 }
 
-/// Returns the key of a resource's queue of waiters.
 [[nodiscard]] inline std::string queue_key(std::string_view resource,
                                            std::string_view suffix = "redlock-queue") {
     return fence_key(resource, suffix);
 }
 
-/// Ends the key of a resource's set of readers.
 inline constexpr std::string_view readers_suffix = "redlock-readers";
 
 /// Returns the resource that stands for one of the permits of `name`.
@@ -51,14 +49,14 @@ inline constexpr std::string_view readers_suffix = "redlock-readers";
     return joined({name, "/", number});
 }
 
-/// Says which claims ask for the same thing. Readers, writers and each number of permits differ.
+/// Specs with equal names ask for the same thing. Reading, writing and each number of permits are distinct.
 struct SpecName {
     std::vector<std::string> resources;
     std::string modes;
     std::size_t permits = 0;
 };
 
-/// Orders such names, claims, and anything else with the same fields.
+/// Orders SpecName, LockSpec, and any other type with the same fields.
 struct BySpecName {
     using is_transparent = void;  // NOLINT(readability-identifier-naming)
 
@@ -76,7 +74,7 @@ using LockSpecPtr = Ref<const LockSpec>;
 /// are views of the Options.
 struct LockSpec final : Counted {
     LockSpec() = default;
-    // NOLINTNEXTLINE(google-explicit-constructor): {{"a", "b"}} is a claim
+    // NOLINTNEXTLINE(google-explicit-constructor): {{"a", "b"}} is a spec
     LockSpec(std::vector<std::string> names, std::string_view fences = {}, std::string_view queues = {})
         : resources{std::move(names)}, fence_suffix{fences}, queue_suffix{queues} {}
 
@@ -87,28 +85,27 @@ struct LockSpec final : Counted {
     /// One digit per resource: 1 if it is read, 0 if it is written. Empty if none is read.
     std::string modes{};
     std::chrono::milliseconds at_least{0};  ///< see LockOptions
-    /// If this is not 0, the claim is a *pool*: it asks for one of this many permits of its resource.
+    /// If this is not 0, the spec is a *pool*: it asks for one of this many permits of its resource.
     std::size_t permits = 0;
     LockSpecPtr pool{};      ///< set if the resource is a permit
-    std::size_t permit = 0;  ///< its number
+    std::size_t permit = 0;  ///< the permit's number in its pool
 
     [[nodiscard]] SpecName name() const { return {resources, modes, permits}; }
     [[nodiscard]] bool has_readers() const noexcept { return !modes.empty(); }
     [[nodiscard]] bool only_reads() const noexcept {
         return has_readers() && modes.find('0') == std::string::npos;
     }
-    /// Returns true if two calls with this claim exclude each other.
+    /// Returns true if two calls with this spec exclude each other.
     [[nodiscard]] bool is_exclusive() const noexcept { return !only_reads() && permits == 0; }
     /// Returns true if several calls of this process may hold one lease together (R48).
     [[nodiscard]] bool is_joinable() const noexcept { return only_reads() && at_least.count() == 0; }
     /// Returns true if the next call of this process may take the lease over (R38).
     [[nodiscard]] bool is_passable() const noexcept { return !has_readers() && !pool; }
-    /// Returns true if a will may free the lock. An adopted reader may leave the counter as it is (R62).
+    /// Returns true if a will may free the lock (R62). A reader's adoption may not show in the counter.
     [[nodiscard]] bool is_coverable() const noexcept { return !has_readers() && at_least.count() == 0; }
-    /// Returns the time for how many rounds an attempt gets. One for a permit asks, looks for another and
-    /// asks again.
+    /// Returns how many rounds an attempt has time for. For a permit it asks, finds another, and asks again.
     [[nodiscard]] int rounds_per_attempt() const noexcept { return permits > 1 ? 3 : 1; }
-    /// Returns the claim that its waiters queue for.
+    /// Returns the spec that waiters queue for: the pool if this is a permit.
     [[nodiscard]] const LockSpec& awaited() const noexcept { return pool ? *pool : *this; }
     [[nodiscard]] bool is_fenced() const noexcept { return !fence_suffix.empty(); }
     [[nodiscard]] bool has_queues() const noexcept { return !queue_suffix.empty(); }

@@ -15,7 +15,7 @@ struct Script {
     std::array<std::string_view, 17> parts;
 };
 
-/// In place of a digest, a denial names readers or a waiting writer with these.
+/// A denial has one of these in place of the holder's digest if readers or a waiting writer are the cause.
 inline constexpr std::int64_t held_by_readers = 1;
 inline constexpr std::int64_t writer_is_waiting = 0;
 
@@ -46,8 +46,8 @@ local function denial(i)
 end)";
 
 /// Sets the first `k` keys, which the script has found free, to the token. With `values`, it sets only the
-/// keys that have one. If the server runs scripts side by side, a rival may have been faster. Then this
-/// deletes what it has set, and returns the denial.
+/// keys that have a value, to that value. If the server runs scripts concurrently, a rival may have been
+/// faster. In that case take() deletes what it has set, and returns the denial.
 inline constexpr std::string_view take = R"(
 local function take(k, ttl, values)
   for i = 1, k do
@@ -62,8 +62,7 @@ local function take(k, ttl, values)
   end
 end)";
 
-/// counter_at() returns a counter and its PTTL: 0 and -2 if it is missing, or nothing if it is not in our
-/// format.
+/// counter_at() returns a counter and its PTTL: 0 and -2 if it is missing, or nothing if it is foreign.
 inline constexpr std::string_view counters = R"(
 local largest = 9007199254740991
 local function counter_at(key)
@@ -93,7 +92,7 @@ end)";
 
 /// Returns the next values of k counters, and their PTTLs. Each value is the counter plus `numbers`, or the
 /// proposal if that is larger. The proposals follow ARGV[at]. Returns nil and the resource's index if a
-/// counter is foreign or would overflow. With `all`, it notes each resource's counter there.
+/// counter is foreign or would overflow. If `all` is given, it stores each old counter in all[i].counter.
 ///
 /// A proposal is capped at one day ahead of the node's clock, so that one wrong clock cannot use up the range
 /// of numbers. A proposal within a day of the counter skips that check.
@@ -118,9 +117,9 @@ local function next_values(k, at, numbers, all)
   return values, lefts
 end)";
 
-/// Returns a waiter's channel and number, if the member is in our format. A reader's number starts with one
-/// zero. A writer's starts with two if it waits for several resources, and then it keeps no reader out (R47).
-/// See waiter_name() for a reader with two.
+/// Returns a waiter's channel and number, if the queue member is in our format. A reader's number starts with
+/// one zero. A writer's number starts with two zeros if it waits for several resources, and such a writer
+/// does not block readers (R47). A reader may have two zeros too: see waiter_name().
 inline constexpr std::string_view waiters = R"(
 local function waiter_in(member)
   local channel, number = string.match(member, '^(redlock:[0-9a-f]+) (%d+)$')
@@ -138,9 +137,9 @@ local function left_of(queue)
   if first and waiter_in(first[1]) then return left end
 end)";
 
-/// Returns an error if the server keeps a script from keys that are not in KEYS, as the queues of a release
-/// are not. The probe changes nothing. Redis and Valkey allow such keys, and would log a probe that the ACL
-/// denies, so they are spared: they have REPL_ALL, which Dragonfly and Kvrocks lack.
+/// Returns an error if the server forbids scripts to use keys that are not in KEYS, because a release passes
+/// its queues in ARGV. The probe changes nothing. Redis and Valkey skip it: they allow such keys, and would
+/// log a probe that the ACL denies. We recognise them by REPL_ALL, which Dragonfly and Kvrocks lack.
 ///
 /// Kvrocks raises this refusal even from redis.pcall, so a write to an undeclared key also needs Lua's pcall.
 inline constexpr std::string_view no_notices = R"(
@@ -154,10 +153,10 @@ local function no_notices()
 end)";
 
 /// Notifies the first waiter in one of our queues: removes "channel number" from the queue, and publishes
-/// "number resource" on that channel. If that is a reader, so are all readers before the first writer. If the
-/// resource `is_read`, only those are. It skips waiters whose channel has no subscriber. A client that lacks
-/// the permissions notifies nobody. Returns a notified writer and the queue's PTTL. With `skipped`,
-/// that many waiters at the front do not count.
+/// "number resource" on that channel. If that waiter is a reader, all readers before the first writer are
+/// notified too. If `is_read`, only those readers are notified. Waiters whose channel has no subscriber are
+/// skipped, and so are the first `skipped` waiters. A client that lacks the permissions notifies nobody. If a
+/// writer was notified, returns that writer and the queue's PTTL.
 ///
 /// `notified` is the reply to a release: 1, and for each of the first 100 notified waiters a digest of its
 /// channel, its leading zeros, its number and its score.
@@ -191,7 +190,7 @@ local function notify_next(queue, resource, is_read, skipped)
   end
 end)";
 
-/// Returns true if somebody has had a resource since its counter was `value` (R74).
+/// Returns true if the counter is above `value`, so somebody has acquired the resource meanwhile (R74).
 inline constexpr std::string_view has_risen = R"(
 local function has_risen(counter, value)
   return tonumber(string.match(ask('GET', counter) or '', '^%d+$') or 0) > tonumber(value)
@@ -206,12 +205,12 @@ local function now_us()
 end
 local function now_ms() return math.floor(now_us() / 1000) end)";
 
-/// If a writer keeps out a reader that has waited `since`, returns for how many ms it may do so (R47).
+/// If a writer blocks a reader that began to wait at `since`, returns for how many ms it may do so (R47).
 ///
-/// The writer must have waited longer, or have been *called*: the last reader to leave notifies it, and puts
-/// it at the end of the queue with the score 4e15 plus the time. That holds for 100 ms, counted in whole
-/// ms like a key's ttl. A writer must also listen; it ignores the message "0". If the resource is `free`,
-/// nobody else will call the writer, so this does.
+/// The writer must have waited longer, or have been *called*: the last reader to leave notifies the writer,
+/// and puts it at the end of the queue with the score 4e15 plus the time. A call lasts 100 ms, counted in
+/// whole ms like a key's ttl. The writer must also be subscribed, which we test with the message "0" that it
+/// ignores. If the resource is `free`, no release will call the writer, so this function does.
 inline constexpr std::string_view writer_ahead = R"(
 local called = 4000000000000000
 local function writer_ahead(queue, since, free)
@@ -240,7 +239,7 @@ local function writer_ahead(queue, since, free)
   end
 end)";
 
-/// If a resource's value says that it is read, returns the floor and the sole reader; see reader_scripts.hpp.
+/// If the value shows readers, returns the floor, and the token of a sole reader; see reader_scripts.hpp.
 inline constexpr std::string_view reading_in = R"(
 local function reading_in(value)
   local floor, sole = string.match(value or '', '^redlock:readers (%d+) ?(.*)$')

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The Lua scripts for the two keys that describe a node rather than a lock. They run rarely, so they are
-// always sent as text.
+// The Lua scripts for the two keys that describe a node. They run rarely, so they are always sent as text.
 #pragma once
 
 #include <string>
@@ -17,10 +16,10 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return joined({"{", tag, "}:", prefix.empty() ? "redlock-" : prefix, name});
 }
 
-/// Keeps the mark, which says since when the node has had our data (R43). A server that started empty has no
-/// mark, whatever its uptime. ARGV[1] is 'any' or, in a cluster, the replication ID, so that the mark does
-/// not outlast a failover or a move of its slot. Some services forbid INFO in scripts, so the client passes
-/// it. With ARGV[2], it writes nothing. Returns "now since history", with times in seconds.
+/// Maintains the *mark*, a key that says since when the node has had our data (R43). A server that started
+/// empty has no mark, whatever its uptime. ARGV[1] is 'any' or, in a cluster, the replication ID, so that a
+/// failover or a move of the slot resets the mark. The client passes that ID because some services forbid
+/// INFO in scripts. With ARGV[2], the script writes nothing. Returns "now since history", in seconds.
 inline constexpr std::string_view mark_text = R"(
 local history = ARGV[1]
 local now = redis.call('TIME')[1]
@@ -33,15 +32,15 @@ if known ~= history or tonumber(since) > tonumber(now) then
 end
 return now .. ' ' .. since .. ' ' .. history)";
 
-/// Returns true if mark_text can store this replication ID. One of zeros is a placeholder.
+/// Returns true if mark_text can store this replication ID. An ID of only zeros is a placeholder.
 [[nodiscard]] inline bool fits_mark(std::string_view id) noexcept {
     return id.find_first_not_of('0') != std::string_view::npos &&
            id.find_first_not_of("0123456789abcdefABCDEF") == std::string_view::npos;
 }
 
 /// Keeps a line "list written ends description" for each of up to 16 lists of nodes that are in use (R44).
-/// ARGV: the digest of our list, then, to announce it, for how many ms and its description. Returns a line
-/// "list age left description" for each other list, with times in ms.
+/// ARGV: the digest of our list and, to announce that list, a lifetime in ms and a description. Returns a
+/// line "list age left description" for each other list, with times in ms.
 inline constexpr std::string_view lists_text = R"(
 local head = 'redlock lists\n'
 local text = redis.call('GET', KEYS[1]) or head

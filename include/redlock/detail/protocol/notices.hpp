@@ -18,8 +18,8 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// A waiter's number is a serial number below this, plus this times the head start in ms that it asks for.
-/// Releases 0.2 to 0.4 write only the serial number, and treat the numbers of others as text.
+/// A waiter's number is serial + serial_numbers * (the head start that it asks for, in ms). Versions 0.2 to
+/// 0.4 write only the serial number, and treat the numbers of other waiters as text.
 inline constexpr std::int64_t serial_numbers = 1'000'000'000'000;
 
 [[nodiscard]] constexpr std::uint64_t waiter_number(std::int64_t serial,
@@ -27,8 +27,8 @@ inline constexpr std::int64_t serial_numbers = 1'000'000'000'000;
     return static_cast<std::uint64_t>(head_start.count() * serial_numbers + serial % serial_numbers);
 }
 
-/// Leading zeros say what the waiter is; see lua::waiters. A reader that `goes_alone` is notified without
-/// the readers behind it, which could otherwise come and go before it arrives.
+/// Leading zeros encode the kind of waiter; see lua::waiters. A reader that `goes_alone` is notified without
+/// the readers behind it, which could otherwise lock and unlock before its own request arrives.
 [[nodiscard]] inline std::string waiter_name(std::string_view channel, const LockSpec& spec,
                                              std::uint64_t number, bool goes_alone) {
     const std::string_view zeros = spec.only_reads() && !goes_alone                 ? "0"
@@ -37,8 +37,7 @@ inline constexpr std::int64_t serial_numbers = 1'000'000'000'000;
     return joined({channel, " ", zeros, number});
 }
 
-/// Returns the first 12 hexadecimal digits of a channel, by which a release names it, or -1 without a
-/// channel.
+/// Returns a channel's first 12 hex digits (its name in the reply to a release), or -1 without a channel.
 [[nodiscard]] inline std::int64_t channel_digest(std::string_view channel) noexcept {
     const std::string_view digits = channel.substr(channel.find(':') + 1, 12);
     std::int64_t digest = -1;
@@ -48,7 +47,7 @@ inline constexpr std::int64_t serial_numbers = 1'000'000'000'000;
 
 /// The waiters of other local queues, usually in other processes, that a release has notified.
 struct Rivals {
-    std::chrono::milliseconds head_start{0};  ///< the longest that one asks for; 0 if all are of 0.2 to 0.4
+    std::chrono::milliseconds head_start{0};  ///< the longest one requested; versions 0.2 to 0.4 ask for 0
     std::int64_t since_us = 0;                ///< when the youngest began to wait
     bool only_read = true;
     bool beside_local = false;  ///< a local waiter was notified too, perhaps by another node

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Tells the servers that speak Redis' protocol apart, and reads from INFO how each can lose a lock.
+// Identifies the server product (Redis, Valkey, …), and reads from INFO how it can lose a lock.
 #pragma once
 
 #include <array>
@@ -39,13 +39,13 @@ struct Product {
     return {};
 }
 
-/// Reads INFO memory. No policy evicts without a limit, but a service may hide its limit.
+/// Reads INFO memory. A maxmemory of 0 rules eviction out. A missing one does not: a service may hide it.
 [[nodiscard]] inline bool may_evict(std::string_view memory) noexcept {
     const std::string_view policy = info_field(memory, "maxmemory_policy");
     return !policy.empty() && policy != "noeviction" && info_field(memory, "maxmemory") != "0";
 }
 
-/// Reads INFO persistence. Dragonfly has only snapshots. Without the file, Garnet leaves the section empty.
+/// Reads INFO persistence. Dragonfly has only snapshots. Garnet leaves the section empty if it has no AOF.
 [[nodiscard]] inline bool lacks_append_only_file(const Product& product,
                                                  std::string_view persistence) noexcept {
     if (product.kind == Product::Kind::garnet) return persistence.empty();

@@ -8,11 +8,11 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// KEYS: resources, then their queues. ARGV: "channel number", when the waiter began to wait, and the queue's
-/// ttl, and the modes if it reads any. Returns 0 if all resources are free for it, so the waiter should try
-/// at once. Otherwise it queues the waiter and returns {1, PTTL, rank, holder}: the resource is held for at
-/// most PTTL (2^53 - 1 if it has no ttl), `rank` waiters are ahead, and `holder` is a digest of the holder's
-/// token. If no release can notify the waiter, the reply is an error, so the waiter polls.
+/// KEYS: resources, then their queues. ARGV: "channel number", when the waiter began to wait, the queue's
+/// ttl, and the modes if the waiter reads any resource. Returns 0 if the waiter could take all resources, so
+/// it should try at once. Otherwise queues the waiter and returns {1, PTTL, rank, holder}: the resource is
+/// held for at most PTTL (2^53 - 1 if it has no ttl), `rank` waiters are ahead, and `holder` is a digest of
+/// the holder's token. If no release can notify the waiter, the reply is an error, so the waiter polls.
 ///
 /// A reader that waits behind a writer does not prolong the queue, so a writer that hangs keeps readers out
 /// only until the queue expires.
@@ -61,7 +61,7 @@ inline constexpr Script enlist_script{7,
 
 /// KEYS: resources, then their queues. ARGV: "channel number" of the waiter that leaves. If the waiter was
 /// notified and the resource is still free, the notice went unused, so the next waiter is notified. If the
-/// resource is read, the readers are notified that no writer keeps out any more.
+/// resource is being read, the script notifies the readers that are no longer behind a writer.
 inline constexpr std::string_view delist_text = R"(
 local k = #KEYS / 2
 for i = 1, k do
@@ -85,9 +85,9 @@ inline constexpr Script delist_script{8,
 /// KEYS: the permits. Returns {1, rank, the time in ms until each permit is free}. With the ARGV of enlist,
 /// the last key is the permits' queue, and the waiter joins it.
 ///
-/// If it yields permits (R74), ARGV[4] is the number of all permits. Each yielded one follows, with the old
-/// value of its counter, and counts as held unless that has risen. With fencing, those counters precede the
-/// queue.
+/// If the waiter yields permits (R74), ARGV[4] is the size of the pool. The number of each yielded permit and
+/// the old value of its counter follow. Such a permit counts as held unless its counter has risen. With
+/// fencing, those counters precede the queue in KEYS.
 inline constexpr std::string_view vacancies_text = R"(
 local reply, k = {1, 0}, tonumber(ARGV[4] or ARGV[1] and #KEYS - 1 or #KEYS)
 for i = 1, k do
@@ -113,8 +113,8 @@ inline constexpr Script vacancies_script{
     10, {lua::ask, lua::waiters, lua::queues, lua::no_notices, lua::has_risen, vacancies_text}};
 
 /// KEYS: any number of permits, then their queue. ARGV as for delist. If the waiter was notified and one of
-/// these permits is free, the next waiter is notified. If ARGV[2] says when the waiter began to wait, that is
-/// the next one that began later.
+/// these permits is free, the next waiter is notified. If ARGV[2] gives the time at which the waiter began to
+/// wait, only a waiter that began later is notified.
 inline constexpr std::string_view permit_delist_text = R"(
 local queue = KEYS[#KEYS]
 if (left_of(queue) or -2) < 0 or redis.call('ZREM', queue, ARGV[1]) == 1 then return 1 end

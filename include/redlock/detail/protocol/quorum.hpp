@@ -38,8 +38,8 @@ inline constexpr std::chrono::milliseconds longest_ttl = std::chrono::hours{8'76
     return ttl - elapsed - drift_of(ttl, options);
 }
 
-/// Returns true if a call may get an existing lease with this validity `left`: at least three quarters of
-/// what it asked for, and no more than all of it.
+/// Returns true if a call may get an existing lease whose remaining validity is `left`. That must be between
+/// three quarters and all of the validity that the call asked for.
 [[nodiscard]] inline bool suits(std::chrono::nanoseconds left, std::chrono::milliseconds asked_for,
                                 const Options& options) noexcept {
     const std::chrono::nanoseconds full = validity_of(asked_for, {}, options);
@@ -65,11 +65,9 @@ class Tally {
     }
 
     [[nodiscard]] constexpr bool has_quorum() const noexcept { return granted_ >= quorum_; }
-    /// Returns true if a quorum has said no.
     [[nodiscard]] constexpr bool is_denied() const noexcept { return denied_ >= quorum_; }
     [[nodiscard]] constexpr bool may_reach_quorum() const noexcept { return granted_ + pending_ >= quorum_; }
 
-    /// Returns true if a quorum has not said no yet, but still can.
     [[nodiscard]] constexpr bool may_be_denied() const noexcept {
         return denied_ < quorum_ && denied_ + pending_ >= quorum_;
     }

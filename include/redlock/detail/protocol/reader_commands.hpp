@@ -16,7 +16,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Stands for the time since which a call has waited, if it is in no queue. Every waiting writer is earlier.
+/// The start of the wait for a call that is in no queue. Every waiting writer began earlier.
 inline constexpr std::int64_t never_waited = fencing_token_max;
 
 /// Writes the start of an EVALSHA, up to the modes.
@@ -56,7 +56,7 @@ inline constexpr std::int64_t never_waited = fencing_token_max;
     return {Command::Kind::adopt, std::move(writer), &reader_adopt_script};
 }
 
-/// `spec` has the modes from before.
+/// `spec` has the modes that the lock had before share().
 [[nodiscard]] inline Command share_command(const LockSpec& spec, const Token& token,
                                            std::chrono::milliseconds fence_ttl, std::int64_t proposal,
                                            std::span<const std::int64_t> fences) {
@@ -103,7 +103,7 @@ inline constexpr std::int64_t never_waited = fencing_token_max;
             &watch_script};
 }
 
-/// Builds the release of a lock that reads, or that must last for `rest`.
+/// Builds the release of a lock that reads, or whose keys must stay for `rest` more (R49).
 [[nodiscard]] inline Command leave_command(const LockSpec& spec, const Token& token,
                                            std::chrono::milliseconds rest = {}) {
     RequestWriter writer = begin_reader_script(leave_script, spec, token.str(),

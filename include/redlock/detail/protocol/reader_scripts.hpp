@@ -2,11 +2,12 @@
 // The Lua scripts of locks that read some of their resources (R45, R46).
 //
 // While a resource is read, its value is "redlock:readers <floor>". That is nobody's token, so every other
-// Redlock client is refused. The *floor* is the fencing counter when this reading began. A sorted set has
-// each reader's token, with its end in ms on the node's clock. Both keys expire with the last reader.
+// Redlock client is refused. A *reading* lasts from the first reader's arrival until the last has left. Its
+// *floor* is the fencing counter at its start. A sorted set has each reader's token, with its expiry in ms on
+// the node's clock. Both keys expire with the last reader.
 //
-// As long as a reading has had only one reader, its token follows the floor, and there is no set. So an
-// uncontended read costs about as much as an exclusive lock.
+// As long as a reading has had only one reader, that reader's token follows the floor in the value, and there
+// is no set. So an uncontended read costs about as much as an exclusive lock.
 //
 // KEYS are the resources, then (with fencing) their counters, then their sets. ARGV[1] is the token. ARGV[2]
 // has the *modes*: one digit per resource, 1 if the lock reads it and 0 if it writes it.
@@ -21,12 +22,12 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 
 namespace lua {
 
-/// look() describes resource `i`. held_for() returns its PTTL before this script, if it is held. time_left()
-/// returns the ms that our token has left as a reader, or nothing if it is not one. A reader that has expired
-/// is none, although it may still be in the set.
+/// look() describes resource `i`. held_for() returns the resource's PTTL before this script, if it is held.
+/// time_left() returns the ms that our token has left as a reader, or nothing if it is not a reader. An
+/// expired reader does not count, although it may still be in the set.
 ///
-/// A full node lets a script finish if its first write takes no memory. So a holder's scripts begin with
-/// go_on_if_full(), which changes nothing.
+/// A node that is out of memory lets a script finish if its first write takes no memory. So a holder's
+/// scripts begin with go_on_if_full(), a write that changes nothing.
 inline constexpr std::string_view resources = R"(
 local token, k = ARGV[1], #ARGV[2]
 local fenced = #KEYS == 3 * k
@@ -53,9 +54,9 @@ local function holds(r)
 end
 local function digits(number) return string.format('%.0f', number) end)";
 
-/// set_end() lets our token read for `ms` from now, or leave if that is 0. It also removes one reader that
-/// has expired. Returns false if the reading is over. enter() only raises our end, and may begin a reading.
-/// A set is ours if it expires with its last score.
+/// set_end() lets our token read for `ms` from now, or removes it if `ms` is 0. It also removes one expired
+/// reader, and returns false if the reading is over. enter() never shortens our time, and may begin a
+/// reading. has_foreign_set() treats a set as ours if the set expires at the time of its highest score.
 inline constexpr std::string_view readers = R"(
 local function set_end(r, ms)
   if r.sole == token then
@@ -104,7 +105,7 @@ local function foreign_set(i)
 end)";
 
 /// Takes a fencing value for each resource, and notes its previous counter. A reader that joins a reading
-/// gets the counter as it is, unless that is not above the floor. The arguments are those of next_values().
+/// gets the counter unchanged if the counter is above the floor. `all` and `at` are as in next_values().
 /// `take_keys` runs before the counters are written, and may return a denial.
 inline constexpr std::string_view take_values = R"(
 local function take_values(all, at, fence_ttl, take_keys)
@@ -119,8 +120,8 @@ local function take_values(all, at, fence_ttl, take_keys)
   return {1, unpack(values)}
 end)";
 
-/// Notifies the waiters for a resource that is free or read, unless a writer was called. With `calls`, a
-/// writer that it notifies is called; see writer_ahead.
+/// Notifies the waiters for a resource that is free or being read, unless a writer was already *called* (see
+/// writer_ahead). If `calls` is set and the notified waiter is a writer, that writer becomes called.
 inline constexpr std::string_view wake = R"(
 local function wake(queue, resource, is_read, calls)
   if not queue or writer_ahead(queue, -math.huge) then return end
@@ -178,9 +179,9 @@ inline constexpr Script reader_adopt_script{
     {lua::ask, lua::clock, lua::reading_in, lua::resources, lua::counters, lua::set_counter, lua::next_values,
      lua::take_values, reader_adopt_text}};
 
-/// ARGV: token, the modes so far, fence_ttl, with fencing a proposal and then our ceiling per resource,
-/// and the queues. Each resource that we write becomes one that we read, for the time that it has left and
-/// with a new fencing value. Replies like an adoption.
+/// ARGV: token, the current modes, fence_ttl, with fencing a proposal per resource and then our ceiling per
+/// resource, and the queues. Turns each resource that we write into one that we read, with its remaining ttl
+/// and a new fencing value. Replies like an adoption.
 inline constexpr std::string_view share_text = R"(
 local all, values, lefts = {}, {}, {}
 if fenced then values, lefts = next_values(k, 3, 1) end
@@ -232,10 +233,10 @@ inline constexpr Script reader_commit_script{15,
                                               lua::counters, lua::set_counter, reader_commit_text}};
 
 /// ARGV: token, modes, ttl, fence_ttl, with fencing our ceiling per resource and perhaps the number to raise
-/// it to, and optionally 'exactly' or 'restore'. Extends like extend_text, or with 'restore' puts back like
-/// restore_text. A reader compares its ceiling with the floor, and its end is never lowered, because other
-/// threads may rely on it. If the node has missed our share(), 'restore' replaces the writer's key.
-/// A raise leaves its leading zero only in the counters of resources that we write.
+/// it to, and optionally 'exactly' or 'restore'. Works like extend_text or, with 'restore', like
+/// restore_text. A reader compares its ceiling with the floor. A reader's time is never shortened, because
+/// other threads may rely on it. If the node has missed our share(), 'restore' replaces the writer's key. A
+/// raise leaves its leading zero only in the counters of resources that we write.
 inline constexpr std::string_view reader_extend_text = R"(
 local how, ttl, raised = ARGV[#ARGV], tonumber(ARGV[3]), fenced and tonumber(ARGV[5 + k])
 local restores = how == 'restore'

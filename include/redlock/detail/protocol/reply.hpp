@@ -24,7 +24,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Like std::span<const T>, which does not allow an incomplete T. libc++ 18 insists on that.
+/// Like std::span<const T>, but allows an incomplete T, which the span of libc++ 18 rejects.
 template <class T>
 class Elements {
    public:
@@ -53,14 +53,14 @@ struct Reply {
     Elements<Reply> elements;  ///< set for an array
     /// The login's secrets, which an error text may repeat.
     std::span<const std::string_view> secrets{};
-    /// It was read together with the node's previous reply, so it had arrived when that one was reported.
+    /// True if this reply was read together with the node's previous one, so it had arrived by that time.
     bool came_with_previous = false;
 };
 
-/// Every ballot has these, and few have more than three.
+/// The numbers in a reply. Every ballot holds such a list, and few have more than three.
 using Numbers = SmallVector<std::int64_t, 3>;
 
-/// Why a node has not answered. Decisions read this, and people read the text that goes with it.
+/// Why a node has not answered. Code decides by this value; the accompanying text is only for people.
 enum class Cause : std::uint8_t {
     other,
     tls,             ///< the TLS settings, or their absence
@@ -102,10 +102,9 @@ struct Ballot {
 
     // The node fills in the rest.
     Cause cause = Cause::other;
-    bool knows_script = true;  ///< false once the script's text had to be sent
-    bool lost_connection =
-        false;                 ///< a connection has ended with the request in flight, so it may have run (R9)
-    std::uint64_t server = 0;  ///< the server that was asked, see server_of(); 0 if none or unknown
+    bool knows_script = true;      ///< false once the script's text had to be sent
+    bool lost_connection = false;  ///< the request was in flight at a disconnect, so it may have run (R9)
+    std::uint64_t server = 0;      ///< the server that was asked, see server_of(); 0 if none or unknown
     std::chrono::microseconds latency{0};
     /// ClockWatch::jumped() when the node answered or, until then, when it was asked (R35).
     std::chrono::microseconds clock_jumped{0};
@@ -169,7 +168,7 @@ using Ballots = PerNode<Ballot>;
     return answer;
 }
 
-/// Reads the array with which a restore says what is in its way.
+/// Reads the array that a failed restore returns; see restore_text.
 [[nodiscard]] inline Ballot read_restore_reply(const Reply& reply) {
     Ballot answer = read_acquire_reply(reply);
     if (answer.vote == Vote::denied && answer.values.size() == 2) return answer;
@@ -220,7 +219,6 @@ using Ballots = PerNode<Ballot>;
     return answer;
 }
 
-/// Reads the number with which most scripts answer.
 [[nodiscard]] inline Ballot read_number_reply(const CommandTraits& traits, const Reply& reply) {
     if (reply.kind == Reply::Kind::array && reply.elements.size() > 1) {
         Ballot answer = read_acquire_reply(reply);
@@ -237,8 +235,7 @@ using Ballots = PerNode<Ballot>;
     return {Vote::refused, "an unexpected reply", {}};
 }
 
-/// Turns a reply into a ballot. Only an explicit yes is granted. An error is a refusal with the node's own
-/// text.
+/// Turns a reply into a ballot. Only an explicit yes is granted. An error is a refusal with the node's text.
 [[nodiscard]] inline Ballot read_reply(Command::Kind kind, const Reply& reply) {
     if (reply.kind == Reply::Kind::error) return {Vote::refused, std::string{reply.text}, {}};
     const CommandTraits& traits = traits_of(kind);

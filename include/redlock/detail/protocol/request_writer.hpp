@@ -50,7 +50,7 @@ class RequestWriter {
         }
     }
 
-    /// Puts the number of arguments before them, and returns the request.
+    /// Prepends the number of arguments, and returns the request.
     std::string_view finish() noexcept {
         start_ = header_room;
         bytes_[--start_] = '\n';
@@ -80,7 +80,7 @@ class RequestWriter {
     static constexpr std::array<char, 2> line_end{'\r', '\n'};
     static constexpr std::uint32_t header_room = 12;  // for nine digits
 
-    /// A request has secrets at its start and at its end. More would join the second run.
+    /// A request has at most two runs of secrets. Any further secret would just lengthen the second run.
     void note_secret() noexcept {
         Run& run = secrets_[secrets_[0].end == 0 || secrets_[0].end == count_ ? 0 : 1];
         if (run.end == 0) run.begin = count_;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The Lua scripts of exclusive locks. Each runs atomically on its node.
+// The Lua scripts of exclusive locks.
 #pragma once
 
 #include <cstdint>
@@ -10,8 +10,8 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-// Unless noted, KEYS are the resources, followed (with fencing) by their counters in the same order, and
-// ARGV[1] is the token. Each script runs atomically on its node, for all its resources or for none.
+// Each script runs atomically on its node. Unless noted, KEYS are the resources, followed (with fencing) by
+// their counters in the same order; ARGV[1] is the token; and a script changes all its resources or none.
 
 /// ARGV: token, ttl. Grants all the resources or names the first that is held. Without ARGV it is a probe,
 /// which gives the same reply and sets nothing.
@@ -63,8 +63,8 @@ inline constexpr Script adopt_script{
 /// ARGV: token, fence_ttl, the agreed fencing value per resource, and optionally 'above'. Raises the counters
 /// to those values if the resources are still ours and nothing larger was given out.
 ///
-/// With 'above', the counters must be strictly lower. A client with its own token may find the value already
-/// there, as its own grant. If several clients adopt one token, that grant may be another's.
+/// With 'above', the counters must be strictly lower. Usually a counter that equals the value comes from the
+/// client's own grant. But if several clients adopt one token, it may come from another client's grant.
 inline constexpr std::string_view commit_text = R"(
 local k = #KEYS / 2
 local above = ARGV[#ARGV] == 'above' and 1 or 0
@@ -82,15 +82,15 @@ inline constexpr Script commit_script{3, {lua::ask, lua::counters, lua::set_coun
 
 /// ARGV: token, ttl, with fencing also fence_ttl, our ceiling per resource and perhaps the number to raise it
 /// to (R52), and optionally 'exactly'. Only 'exactly' may shorten the ttl, because a request may arrive after
-/// an adopter has extended the lease further. PEXPIRE comes first, because a full node lets a script finish
-/// if its first write takes no memory. Returns:
+/// an adopter has extended the lease further. PEXPIRE comes first, because a node that is out of memory
+/// lets a script finish if its first write takes no memory. Returns:
 ///   - 1 if it extended the keys;
-///   - {1, PTTL} if that much was already left, and still is;
+///   - {1, PTTL} if a key already had at least the ttl left, and keeps that time;
 ///   - 0 if a key is not ours, or a larger fencing value was given out since;
 ///   - -1 if a key is missing.
 ///
-/// A raise writes its number with a leading zero, which no other request does. When it is repeated, it
-/// accepts only that text, because another request with our token may have drawn the same number.
+/// A raise writes its number with a leading zero, which no other request does. A repeated raise accepts only
+/// that exact text, because another request with our token may have drawn the same number.
 inline constexpr std::string_view extend_text = R"(
 local exactly = ARGV[#ARGV] == 'exactly'
 local fenced = #ARGV > (exactly and 3 or 2)
@@ -126,11 +126,11 @@ return 1)";
 inline constexpr Script extend_script{
     4, {fast_path::extend, lua::ask, lua::counters, lua::set_counter, extend_text}};
 
-/// ARGV as for extend, but never a raise or 'exactly'. Restores a lease on a node that lacks it while a
-/// quorum has it, and prolongs a key that has missed an extension. It takes each resource that it can,
-/// because rivals may never leave all free at once. Returns:
+/// ARGV as for extend, but never a raise or 'exactly'. Restores a lease's keys on a node that lacks them
+/// while a quorum has them, and prolongs a key that has missed an extension. It takes each resource that it
+/// can, because rivals may never leave all of them free at once. Returns:
 ///   - 1 if the node has all keys now;
-///   - {-1, the counter} if that is above our ceiling;
+///   - {-1, counter} if a counter is above our ceiling;
 ///   - otherwise {0, i, its PTTL} if someone else has resource `i`.
 inline constexpr std::string_view restore_text = R"(
 local fenced = #ARGV > 2
@@ -179,12 +179,12 @@ return notified[2] and notified or 1)";
 inline constexpr Script release_script{
     6, {fast_path::release, lua::ask, lua::waiters, lua::notify_next, release_text}};
 
-/// What the next script says about a dead holder's key.
+/// What will_text reports about a dead holder's key.
 enum class KeyFate : std::uint8_t {
-    deleted,  ///< and the first waiter is notified
-    kept,     ///< the counter does not show that nobody has adopted it (R63)
-    gone,     ///< the node does not have it, but still has the holder's number in its counter
-    unknown,  ///< the node has no trace of it
+    deleted,  ///< the node has deleted the key, and notified the first waiter
+    kept,     ///< the key stays, because the counter does not rule out an adoption (R63)
+    gone,     ///< the node lacks the key, but its counter still equals the holder's ceiling
+    unknown,  ///< the node has no trace of the key
 };
 
 /// KEYS: a resource and its counter. ARGV: a dead holder's token and ceiling, and optionally the queue.

@@ -19,8 +19,8 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Writes the start of an EVALSHA whose keys are the first `permits` of the pool, the counters of the
-/// `counted` ones and, `with_queue`, its queue.
+/// Writes the start of an EVALSHA. Its keys are the pool's first `permits` permits, the counters of the
+/// `counted` permits and, if `with_queue`, the pool's queue.
 [[nodiscard]] inline RequestWriter begin_pool_script(const Script& script, const LockSpec& pool,
                                                      std::size_t permits, bool with_queue,
                                                      std::span<const Yielded> counted = {}) {
@@ -62,8 +62,8 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return {Command::Kind::delist, std::move(writer), &permit_delist_script};
 }
 
-/// Passes the notice for a permit that the waiter does not know to the waiters behind it. If it went back to
-/// the front, two such waiters would pass it to each other for ever.
+/// Passes the notice for a permit beyond this waiter's pool size to the waiters behind it. If the notice went
+/// to the front of the queue, two such waiters would pass it to each other for ever.
 [[nodiscard]] inline Command pass_notice_command(const LockSpec& pool, std::string_view waiter,
                                                  std::int64_t since, std::size_t permit) {
     RequestWriter writer;
@@ -77,14 +77,13 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return ballot.vote == Vote::granted && ballot.values.size() == 1 + permits;
 }
 
-/// The permits that most nodes call free.
+/// The permits that the largest number of nodes report as free.
 struct Candidates {
     std::vector<std::size_t> permits;
     bool are_doubtful = false;  ///< some node has their keys, as a leftover or as part of a quorum
 };
 
-/// Reads the answers to a vacancies_command(). It leaves out the doubtful permits that are known to be
-/// `taken`.
+/// Reads the answers to vacancies_command(). Omits a permit that is `taken` if any node has its key.
 [[nodiscard]] inline Candidates candidates_of(const Ballots& ballots, const std::vector<bool>& taken) {
     Candidates best;
     std::size_t most = 1;
@@ -92,7 +91,9 @@ struct Candidates {
         std::size_t free = 0;
         std::size_t held = 0;
         for (const Ballot& ballot : ballots) {
-            if (lists_permits(ballot, taken.size())) ++(ballot.values[1 + permit] == 0 ? free : held);
+            if (!lists_permits(ballot, taken.size())) continue;
+            if (ballot.values[1 + permit] == 0) ++free;
+            if (ballot.values[1 + permit] != 0) ++held;
         }
         if (free < most || (held > 0 && taken[permit])) continue;
         if (free > most) best.permits.clear();

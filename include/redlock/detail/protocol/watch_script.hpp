@@ -9,8 +9,8 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// KEYS: one resource, and its set if it is read. ARGV: token, mode. Returns 1 if the token holds it, and 0
-/// otherwise. It writes nothing, so it costs the node no fsync.
+/// KEYS: one resource, and its set of readers if it is read. ARGV: token, mode. Returns 1 if the token holds
+/// the resource, and 0 otherwise. The script writes nothing, so it costs the node no fsync.
 inline constexpr std::string_view watch_text = R"(
 return holds(look(1)) and 1 or 0)";
 inline constexpr Script watch_script{19, {lua::ask, lua::clock, lua::reading_in, lua::resources, watch_text}};

@@ -59,7 +59,7 @@ class WillDirectory final : public Will {
     }
 
    private:
-    /// Returns null if dead wills take the room, because executing them needs a Redlock.
+    /// Returns null, and does not throw, if dead wills fill the disk: it takes a Redlock to execute them.
     [[nodiscard]] std::unique_ptr<LockedFile> first_file(const WillHeader& header) const {
         try {
             return std::make_unique<LockedFile>(directory_, header);

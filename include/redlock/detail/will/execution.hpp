@@ -44,7 +44,7 @@ class Execution {
     [[nodiscard]] bool has_requests() const noexcept { return !requests_.empty(); }
 
     /// Sends the requests in batches that fit the backlog. A node answers in order, so it is enough to wait
-    /// for the last round of each.
+    /// for the last round of each batch.
     Task<> send() {
         const Options& options = scheduler_.options();
         co_await scheduler_.connections_until(scheduler_.now() + options.connect_timeout, nullptr);
@@ -68,7 +68,7 @@ class Execution {
         }
     }
 
-    /// Removes the wills that are done with. Call it outside the engine, because a disk may be slow.
+    /// Removes the wills that are fully executed. Call it outside the engine, because a disk may be slow.
     void remove_files() {
         const std::string ours = scheduler_.list_digest();
         for (std::size_t i = 0; i < wills_.size(); ++i) {
@@ -119,7 +119,7 @@ class Execution {
         const std::size_t gone = count(KeyFate::gone);
         const std::size_t without_token = deleted + gone + count(KeyFate::unknown);
         const std::size_t quorum = round.tally.quorum();
-        // If our list is another than the holder's, its quorum counts too.
+        // Our list of nodes may differ from the holder's, so the size of the holder's quorum matters too.
         const std::size_t holders_quorum = quorum_of(wills_[request.will].contents.header.node_count);
         if (deleted + kept + gone >= holders_quorum) is_known_[request.will] = true;
         if (std::max(without_token, kept) < quorum && without_token + kept < scheduler_.size())

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a will needs from the kernel: a file system on which a file lock proves a death, and a file's
-// identity.
+// What a will needs from the kernel: a file's identity, and file locks that prove their holder's death.
 //
 // Only on Linux does a mapping keep a file lock. Elsewhere no directory is suitable.
 #pragma once
@@ -70,8 +69,8 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 inline constexpr std::uint32_t tmpfs_magic = 0x0102'1994;
 inline constexpr std::uint32_t overlayfs_magic = 0x794C'7630;
 
-/// Returns why the directory cannot hold wills, if it cannot (R61). On a network a file lock is itself a
-/// lease. On overlayfs a mapping keeps no lock. With copy on write, each change needs a new block.
+/// Returns why the directory cannot hold wills, if it cannot (R61). On a network file system, a file lock can
+/// expire. On overlayfs, a mapping keeps no lock. With copy on write, each change needs a new block.
 [[nodiscard]] inline std::optional<std::string> why_unsuitable(const std::filesystem::path& directory) {
     struct Type {
         std::uint32_t magic;
@@ -109,8 +108,7 @@ inline constexpr std::uint32_t overlayfs_magic = 0x794C'7630;
     return ::fstatfs(file.get(), &about) == 0 && static_cast<std::uint32_t>(about.f_type) == tmpfs_magic;
 }
 
-/// Creates a file without a name, so that a death leaves nothing half made. Returns -1 and sets errno on
-/// failure.
+/// Creates an unnamed file, so that a crash leaves no partial file. On failure, returns -1 and sets errno.
 [[nodiscard]] inline int create_unnamed(const std::filesystem::path& directory) noexcept {
     return ::open(directory.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, S_IRUSR | S_IWUSR);
 }
@@ -138,7 +136,7 @@ inline constexpr std::uint32_t overlayfs_magic = 0x794C'7630;
 
 #endif
 
-/// Returns true if it was missing. Throws as will_in() says.
+/// Returns true if the directory had to be created. Throws as will_in() says.
 inline bool make_will_directory(const std::filesystem::path& directory) {
     std::error_code error;
     const bool is_new = std::filesystem::create_directories(directory, error);

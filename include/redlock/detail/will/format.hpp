@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The bytes of a will: a header and its slots, and how they are checked. docs/internals/wills.md has the
-// table.
+// The file format of a will: a header, its slots, and their checks. docs/internals/wills.md has the layout.
 //
 // Later releases must read format 1. The numbers are in the machine's byte order, because no other machine
 // may execute the file.
@@ -48,7 +47,7 @@ template <std::size_t Size>
     return all.substr(0, all.find('\0'));
 }
 
-/// Tells the file that a holder has locked from a copy of it (R61).
+/// Distinguishes the file that a holder has locked from a copy of that file (R61).
 struct FileIdentity {
     std::uint64_t boot = 0;  ///< a hash of the kernel's boot id
     std::uint64_t device = 0;
@@ -60,7 +59,7 @@ struct FileIdentity {
 struct WillHeader {
     std::array<char, 12> magic{};
     std::uint32_t format = 0;
-    std::uint32_t seal = 0;  ///< of all that follows
+    std::uint32_t seal = 0;  ///< a checksum of all that follows
     std::uint32_t slot_count = 0;
     FileIdentity file{};
     std::array<char, 16> nodes{};  ///< ListWatch::digest()
@@ -79,10 +78,10 @@ struct WillSlot {
     static constexpr std::uint32_t is_free = 0;
     static constexpr std::uint32_t is_changing = 0xFFFF'FFFF;  ///< the other bytes may be anything
 
-    std::uint32_t seal = is_free;  ///< of all that follows, up to the end of the name
+    std::uint32_t seal = is_free;  ///< a checksum of all that follows, up to the end of the name
     std::uint32_t token_size = 0;
     std::uint32_t name_size = 0;
-    std::uint32_t awaited_size = 0;  ///< this much of the name is what waiters queue for: less for a permit
+    std::uint32_t awaited_size = 0;  ///< waiters queue for this prefix of the name: a permit's pool, or all
     std::int64_t ceiling = 0;
     std::array<char, 128> token{};
     std::array<char, 360> name{};

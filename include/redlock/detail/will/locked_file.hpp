@@ -29,7 +29,7 @@
 namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Only the mapping keeps the file lock, so that no stray close() can drop it. A forked child keeps the lock
-/// too until it unmaps the file, which only delays the will.
+/// too until it unmaps the file, which only delays the execution of the will.
 class LockedFile {
    public:
     /// The file gets its name when it is locked and has its header. Throws std::system_error.
@@ -63,7 +63,8 @@ class LockedFile {
         check(would_block(errno));
 
         is_in_memory_ = is_on_tmpfs(file_);
-        header.file = identity_ = identity_of(about, boot);
+        identity_ = identity_of(about, boot);
+        header.file = identity_;
         header.seal = header.due_seal();
         mark_ = ::lseek(file_.get(), static_cast<off_t>(header.seal), SEEK_SET);
         check(mark_ > 0 && write_block(0, bytes_of(header)));
@@ -72,8 +73,8 @@ class LockedFile {
     }
     LockedFile(const LockedFile&) = delete;
     LockedFile& operator=(const LockedFile&) = delete;
-    /// The file may have been moved, or have a second link. It must free no live lock, so it stays locked
-    /// unless it is harmless.
+    /// The file may have been moved, or have a second link. An executor must not free a live lock through it,
+    /// so we keep the file lock unless make_harmless() succeeds.
     ~LockedFile() {
         ::unlink(path_.c_str());
         if (!make_harmless()) static_cast<void>(memory_.release());
@@ -82,7 +83,7 @@ class LockedFile {
 
     [[nodiscard]] bool is_in_memory() const noexcept { return is_in_memory_; }
 
-    /// Changes a slot of a file in memory. The first has the number 1.
+    /// Changes a slot of a file on tmpfs. Slots are numbered from 1.
     ///
     /// The process may die at any instruction, so the seal changes in one store, before and after the rest.
     /// The file is read only after that death, so it is enough that the compiler keeps this order.
@@ -98,7 +99,7 @@ class LockedFile {
 
     /// Changes a slot of a file on a disk, which may take any time. Throws std::system_error.
     ///
-    /// A store would wait in a page fault, which can hold up the other threads, and would fail with SIGBUS.
+    /// A store into the mapping could block other threads in a page fault, and an error would raise SIGBUS.
     void write(std::uint32_t number, const WillSlot& content) {
         if (write_block(number, bytes_of(content))) return;
         const int error = errno;
@@ -133,11 +134,11 @@ class LockedFile {
         return ::stat("/", &about) == 0 ? identity_of(about, 0) : FileIdentity{};
     }
 
-    /// The program may have closed the descriptor and reused its number. The offset tells, because nothing
-    /// moves it. An fstat() would make the next write update the file's time in the journal.
+    /// The program may have closed our descriptor and reused its number. We recognise ours by its offset,
+    /// which nothing moves. An fstat() would make the next write update the file's time in the journal.
     [[nodiscard]] bool has_descriptor() const noexcept { return ::lseek(file_.get(), 0, SEEK_CUR) == mark_; }
 
-    /// Returns true if the file has no name or no entry left.
+    /// Empties the file if it still has a name. Returns true if no executor can find an entry in it.
     [[nodiscard]] bool make_harmless() noexcept {
         struct stat about {};
         if (!has_descriptor() || ::fstat(file_.get(), &about) != 0) return false;
@@ -145,7 +146,7 @@ class LockedFile {
                                        ::ftruncate(file_.get(), static_cast<off_t>(size_)) == 0);
     }
 
-    /// Sets errno on failure. A block lies within one page, so a death leaves all of it or none.
+    /// Sets errno on failure. A block lies within one page, so a crash leaves it fully written or unchanged.
     [[nodiscard]] bool write_block(std::uint32_t number, std::string_view bytes) noexcept {
         const int fd = has_descriptor() ? file_.get() : -1;
         const ssize_t written =

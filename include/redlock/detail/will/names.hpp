@@ -24,9 +24,9 @@ inline constexpr std::string_view will_ending = ".will";
     return joined({file.boot, "-", file.inode, "-", now.count(), will_ending});
 }
 
-/// Returns the boot in the name of a will. The content would not tell, because a power failure may garble it.
+/// Returns the boot ID's hash from a will's name. The header has it too, but a power failure may garble that.
 [[nodiscard]] inline std::optional<std::uint64_t> boot_in(std::string_view name) noexcept {
-    constexpr std::size_t fewest_digits = 10;  // a date is no boot
+    constexpr std::size_t fewest_digits = 10;  // so that a date is not taken for a boot ID
     const std::string_view digits = take_field(name, '-');
     std::uint64_t boot = 0;
     std::uint64_t other = 0;

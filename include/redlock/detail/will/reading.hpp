@@ -61,15 +61,15 @@ struct FoundWill {
 
 /// Opens a will and takes its file lock. If that fails, the result is empty and errno is set.
 ///
-/// The file lock is shared, so one reader never hides a death from another. It need not last: nobody locks a
-/// will for writing a second time.
+/// The file lock is shared, so one executor never makes a dead will look alive to another. The lock need not
+/// be kept, because nobody locks a will for writing a second time.
 [[nodiscard]] inline Descriptor open_if_dead(const std::filesystem::path& path) noexcept {
     Descriptor file{::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)};
     if (file.get() >= 0 && ::flock(file.get(), LOCK_SH | LOCK_NB) != 0) return {};
     return file;
 }
 
-/// Looks into the directory, its neighbours on the same file system, and their shards.
+/// Searches the directory, its siblings on the same file system, and the subdirectories of their shards.
 [[nodiscard]] inline bool has_dead_will_near(const std::filesystem::path& directory) {
     const auto device_of = [](const std::filesystem::path& path) {
         struct stat about {};

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a will lists, in the holder's own memory, and which slots its file still lacks.
+// The holder's in-memory copy of a will's slots, and which of them must still be written to the file.
 #pragma once
 
 #include <algorithm>
@@ -18,7 +18,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// A place is the number of a lock's first slot. Only the constructor allocates.
+/// A lock's slot ID (SlotId) is the number of its first slot. Only the constructor allocates.
 class SlotTable {
    public:
     using SlotId = WillWriter::SlotId;
@@ -36,7 +36,7 @@ class SlotTable {
             return NotCoveredEvent::Reason::name_too_long;
         if (id != 0) return std::nullopt;
         if (spec.resources.size() > free_count_) return NotCoveredEvent::Reason::will_is_full;
-        for (std::size_t i = 0; i < spec.resources.size(); ++i, --free_count_) {
+        for (std::size_t i = 0; i < spec.resources.size(); ++i) {
             if (first_free_ == 0) add_row();
             move_first(first_free_, id);
             WillSlot& slot = change(id);
@@ -46,6 +46,7 @@ class SlotTable {
             slot.awaited_size = as_size<std::uint32_t>(spec.awaited().resources[i].size());
             slot.ceiling = fences[i];
             slot.seal = slot.due_seal();
+            --free_count_;
         }
         return std::nullopt;
     }
@@ -60,9 +61,10 @@ class SlotTable {
     }
 
     void erase(SlotId& id) noexcept {
-        for (; id != 0; ++free_count_) {
+        while (id != 0) {
             change(id) = {};
             move_first(id, first_free_);
+            ++free_count_;
         }
     }
 
@@ -93,7 +95,7 @@ class SlotTable {
 
     [[nodiscard]] Row& row(SlotId number) noexcept { return rows_[number - 1]; }
 
-    /// Rows appear as they are needed, so the unused capacity takes no pages.
+    /// Rows are constructed only when needed, so the unused capacity touches no memory pages.
     void add_row() noexcept {
         REDLOCK_ASSERT(rows_.size() < rows_.capacity());
         rows_.emplace_back();

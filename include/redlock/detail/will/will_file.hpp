@@ -26,11 +26,11 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// A file in memory gets each change at once. One on a disk gets it from save(), or else from the *keeper*.
-/// That thread starts with the first save(), and also replaces a file that is gone.
+/// A file on tmpfs gets each change at once. A file on a disk gets it from save(), or else from the *keeper*
+/// thread. The keeper starts with the first save(), and also replaces a file that has disappeared.
 class WillFile final : public WillWriter {
    public:
-    /// `file` is null if there is no room for it yet, and `events` without an observer.
+    /// `file` is null if there is no room for it yet. `events` is null if there is no observer.
     WillFile(std::filesystem::path directory, const WillHeader& header, std::unique_ptr<LockedFile> file,
              EventQueue* events)
         : directory_{std::move(directory)},
@@ -86,7 +86,7 @@ class WillFile final : public WillWriter {
 
    private:
     static constexpr std::chrono::seconds check_interval{1};
-    /// The keeper pauses for this long, so that a stream of releases does not wake it for each.
+    /// The keeper pauses for this long after each pass, so that it does not wake up for every release.
     static constexpr std::chrono::milliseconds burst{10};
 
     [[nodiscard]] bool is_on_disk() const noexcept { return file_ && !file_->is_in_memory(); }
@@ -130,7 +130,7 @@ class WillFile final : public WillWriter {
     void replace_file() noexcept {
         const bool had_file = file_ != nullptr;
         try {
-            exchange_file(nullptr);  // first, because the new file may need its room
+            exchange_file(nullptr);  // first, because the new file may need the old one's space
             if (make_will_directory(directory_) && permissions_ != std::filesystem::perms::unknown)
                 std::filesystem::permissions(directory_, permissions_);
             exchange_file(std::make_unique<LockedFile>(directory_, header_));
@@ -144,7 +144,7 @@ class WillFile final : public WillWriter {
         }
     }
 
-    /// Returns the old file, so that it is removed without mutex_.
+    /// Returns the old file, so that the caller destroys it after mutex_ is unlocked.
     std::unique_ptr<LockedFile> exchange_file(std::unique_ptr<LockedFile> file) noexcept {
         const std::lock_guard lock{mutex_};
         file_.swap(file);
