@@ -39,7 +39,8 @@ template <class Transport, class Clock>
 
 /// Used by <redlock/will.hpp>.
 template <class Transport, class Clock>
-[[nodiscard]] std::shared_ptr<ClientInterface> door_of(const BasicRedlock<Transport, Clock>& locks) noexcept {
+[[nodiscard]] std::shared_ptr<ClientInterface> client_of(
+    const BasicRedlock<Transport, Clock>& locks) noexcept {
     return locks.client_;
 }
 }  // namespace detail
@@ -244,7 +245,7 @@ class BasicRedlock {
     friend class BasicMutex<Transport, Clock>;
     friend class Shards;
     friend bool detail::is_driven_by<Transport, Clock>(const lock_type&, const BasicRedlock&) noexcept;
-    friend std::shared_ptr<detail::ClientInterface> detail::door_of<Transport, Clock>(
+    friend std::shared_ptr<detail::ClientInterface> detail::client_of<Transport, Clock>(
         const BasicRedlock&) noexcept;
 
     std::shared_ptr<detail::ClientInterface> client_;

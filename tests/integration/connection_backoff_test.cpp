@@ -93,12 +93,12 @@ TEST(ConnectionBackoff, R22_a_working_connection_that_is_closed_while_idle_is_re
     EXPECT_TRUE(driven.transport().may_connect_soon(0));
 }
 
-TEST(ConnectionBackoff, R22_a_connect_is_promising_again_after_the_reconnect_delay) {
+TEST(ConnectionBackoff, R22_a_connect_is_waited_for_again_after_the_reconnect_delay) {
     const FakeNode node = hanging_up();
     DrivenTransport driven{{node.uri()}, tries_often()};
     EXPECT_FALSE(driven.transport().may_connect_soon(0)) << "no connect is in progress";
     ASSERT_EQ(driven.connect(), Sent::connecting);
-    EXPECT_TRUE(driven.transport().may_connect_soon(0)) << "the first connect must be promising";
+    EXPECT_TRUE(driven.transport().may_connect_soon(0)) << "the first connect must be waited for";
     ASSERT_TRUE(driven.poll_until([&] { return driven.ups.size() == 1; }));
     EXPECT_FALSE(driven.transport().may_connect_soon(0)) << "the connection is already up";
     ASSERT_EQ(driven.send({"SET", "name", "token"}), Sent::accepted);
@@ -115,7 +115,7 @@ TEST(ConnectionBackoff, R22_a_timeout_counts_for_as_long_as_it_took) {
     EXPECT_TRUE(backoff.is_clear(failed + 1100ms));
 }
 
-TEST(ConnectionBackoff, R22_a_connect_right_after_a_timeout_is_not_promising) {
+TEST(ConnectionBackoff, R22_a_connect_right_after_a_timeout_is_not_waited_for) {
     const FakeNode node = scripted_node([](const Request& /*request*/) { return Answer{}; });
     DrivenTransport driven{{node.uri()}, {.connect_timeout = 1s}};
     ASSERT_EQ(driven.connect(), Sent::connecting);

@@ -87,7 +87,7 @@ TEST_P(HoldingResources, Extend_and_unlock_treat_them_as_one) {
     EXPECT_EQ(cluster.count_holding("b"), 2U);
 }
 
-TEST_P(HoldingResources, Renewal_holds_all_and_puts_back_what_one_node_lost) {
+TEST_P(HoldingResources, Renewal_holds_all_and_restores_what_one_node_lost) {
     auto lock = locks.lock({"a", "b"}, renewing).value();
     const auto is_everywhere = [&] {
         static_cast<void>(locks.inspect("another"));

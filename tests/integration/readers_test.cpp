@@ -185,7 +185,7 @@ TEST_F(Readers, R46_a_commit_must_be_above_the_floor) {
     EXPECT_EQ(commit("ours", "8"), 1);
 }
 
-TEST_F(Readers, R46_renewals_put_a_reader_back_on_a_node_that_lost_it) {
+TEST_F(Readers, R46_renewals_restore_a_reader_on_a_node_that_lost_it) {
     auto reader = a.lock(shared("name"), {.ttl = 2s, .renew = true}).value();
     ASSERT_TRUE(lasts("name", 1ms, 2s));
     cluster[1].query({"DEL", "name"});

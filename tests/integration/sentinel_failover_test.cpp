@@ -173,7 +173,7 @@ TEST(SentinelFailover, the_master_keeps_voting_while_all_sentinels_are_down_and_
 
 // No renewal is due, so only the watch can find out that the sentinels name another run ID, or another
 // master.
-TEST(SentinelFailover, R64_an_idle_holder_puts_its_key_back_after_a_restart_and_after_a_failover) {
+TEST(SentinelFailover, R64_an_idle_holder_restores_its_key_after_a_restart_and_after_a_failover) {
     SentinelSetup setup{{.down_after = 3s}};
     Cluster plain{2};
     std::vector<std::string> uris = plain.uris();

@@ -66,7 +66,7 @@ struct Request {
     }
     if (request.name == "commit") return "commit: fencing token " + names.fence(request.number(2));
     if (request.name == "extend") return "extend: " + token + " to " + ttl();
-    if (request.name == "put back") return "put back: " + token + " for " + ttl();
+    if (request.name == "restore") return "restore: " + token + " for " + ttl();
     if (request.name == "release") return "release: " + token;
     if (request.name == "enlist") return "enter the queue";
     if (request.name == "delist") return "leave the queue";
@@ -121,7 +121,7 @@ struct Request {
     if (request.name == "acquire" && is_yes) return "granted, counter " + names.fence(reply.elements[1]);
     if (request.name == "probe") return is_yes ? "free" : "taken";
     if (request.name == "extend") return is_yes ? "extended" : "denied";
-    if (request.name == "put back") return is_yes ? "put back" : "denied";
+    if (request.name == "restore") return is_yes ? "restored" : "denied";
     if (request.name == "commit") return is_yes ? "committed" : "denied";
     if (request.name == "release") return is_yes ? "released" : "";
     if (request.name == "enlist") return is_yes ? "queued" : "free by now";

@@ -266,11 +266,11 @@ class SimNode {
     if (is(detail::will_script)) return "will";
     if (is(detail::watch_script)) return "watch";
     if (is(detail::vacancies_script)) return "vacancies";
-    if (is(detail::reader_extend_script)) return words.back() == "restore" ? "put back" : "extend";
+    if (is(detail::reader_extend_script)) return words.back() == "restore" ? "restore" : "extend";
     if (is(detail::commit_script) || is(detail::reader_commit_script)) return "commit";
     if (is(detail::adopt_script) || is(detail::reader_adopt_script)) return "adopt";
     if (is(detail::extend_script)) return "extend";
-    if (is(detail::restore_script)) return "put back";
+    if (is(detail::restore_script)) return "restore";
     if (is(detail::enlist_script)) return "enlist";
     if (is(detail::delist_script) || is(detail::permit_delist_script)) return "delist";
     return is(detail::release_script) ? "release" : "unknown script";

@@ -279,7 +279,7 @@ inline Steps extend_at_200_and_400(ScenarioClient& self) {
 inline std::string key_restore() {
     Scenario scenario{
         R"(
-A minority loses the key, and the holder puts it back. The extension finds the key missing on n2, succeeds on
+A minority loses the key, and the holder restores it. The extension finds the key missing on n2, succeeds on
 n1 and n3, and then stores it on n2 again. This is allowed only if a quorum has held the key without a gap.
 If a quorum has lost the key, the lease is lost; it is never silently reacquired.
 )",

@@ -389,7 +389,7 @@ TEST(PendingReleases, R20_the_release_of_a_key_that_was_restored_is_pending) {
     world.resume(sick);
     for (int i = 0; i < 3 && !world.get(sick, "name"); ++i) {
         world.clock.advance(1s);
-        ASSERT_TRUE(lock->extend(10s)) << "this extension finds the key missing and puts it back";
+        ASSERT_TRUE(lock->extend(10s)) << "this extension finds the key missing and restores it";
         world.let_arrive();
     }
     ASSERT_EQ(world.get(sick, "name"), lock->token().str())

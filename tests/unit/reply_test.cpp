@@ -21,7 +21,7 @@ const Reply nil{};
 
 const std::string token_text = "0123456789abcdef0123456789abcdef01234567";
 const std::string waiter_name = "redlock:fedcba9876543210fedcba9876543210fedcba98 17";
-const LockSpec known_claim{{"orders/42", "invoices"}, "f", "q"};
+const LockSpec known_spec{{"orders/42", "invoices"}, "f", "q"};
 
 std::vector<Command> all_commands() {
     using namespace std::chrono_literals;
@@ -29,17 +29,17 @@ std::vector<Command> all_commands() {
     const std::vector<std::int64_t> fences{1'750'000'000'000'001, 1'750'000'000'000'002};
     const LockSpec one{{"orders/42"}, {}, {}};
     return {acquire_command(one, ours, 10s),
-            acquire_command(known_claim, ours, 10s, {24h, fences}),
-            adopt_command(known_claim, ours, 24h, fences),
-            commit_command(known_claim, ours, 24h, fences, true),
-            hold_command(Kind::extend, known_claim, ours, 10s, 24h, fences, true),
-            hold_command(Kind::restore, known_claim, ours, 10s, 24h, fences),
-            release_command(known_claim, ours),
-            enlist_command(known_claim, waiter_name, 1'750'000'000'000'000, 10s),
-            enlist_command(known_claim, waiter_name, 1'750'000'000'000'000, 10s,
+            acquire_command(known_spec, ours, 10s, {24h, fences}),
+            adopt_command(known_spec, ours, 24h, fences),
+            commit_command(known_spec, ours, 24h, fences, true),
+            hold_command(Kind::extend, known_spec, ours, 10s, 24h, fences, true),
+            hold_command(Kind::restore, known_spec, ours, 10s, 24h, fences),
+            release_command(known_spec, ours),
+            enlist_command(known_spec, waiter_name, 1'750'000'000'000'000, 10s),
+            enlist_command(known_spec, waiter_name, 1'750'000'000'000'000, 10s,
                            std::vector<Yielded>{{0, fences}}),
-            delist_command(known_claim, waiter_name),
-            peek_command(known_claim)};
+            delist_command(known_spec, waiter_name),
+            peek_command(known_spec)};
 }
 
 constexpr Kind all_kinds[] = {Kind::acquire, Kind::commit, Kind::extend, Kind::restore, Kind::release};

@@ -13,12 +13,12 @@
 #include <string_view>
 #include <vector>
 
-namespace redlock::detail::line_test {
+namespace redlock::detail::wait_list_test {
 namespace {
 
 using namespace std::chrono_literals;
 
-constexpr std::array places{WaiterState::in_line, WaiterState::front,  WaiterState::front_idle,
+constexpr std::array states{WaiterState::in_line, WaiterState::front,  WaiterState::front_idle,
                             WaiterState::invited, WaiterState::asking, WaiterState::deciding,
                             WaiterState::outside};
 
@@ -79,12 +79,12 @@ void expect_move(char name, WaiterState from, WaiterState to) {
     EXPECT_EQ(letters.wait_list.next() != nullptr, to == WaiterState::in_line);
     EXPECT_EQ(letters.wait_list.front() != nullptr,
               to == WaiterState::front || to == WaiterState::front_idle);
-    for (std::size_t i = 0; places[i] != WaiterState::outside; ++i)
-        EXPECT_EQ(letters.wait_list.count(places[i]), places[i] == to ? 1U : 0U);
+    for (std::size_t i = 0; states[i] != WaiterState::outside; ++i)
+        EXPECT_EQ(letters.wait_list.count(states[i]), states[i] == to ? 1U : 0U);
 }
 
-TEST(WaitList, every_pair_of_places_is_a_move_or_is_forbidden) {
-    constexpr std::array<std::string_view, places.size()> moves{
+TEST(WaitList, every_pair_of_states_is_a_move_or_is_forbidden) {
+    constexpr std::array<std::string_view, states.size()> moves{
         ".x.x..x",  // from in_line; the columns are in the same order
         "x.x..xx",  // front
         "xx.x..x",  // front_idle
@@ -93,12 +93,12 @@ TEST(WaitList, every_pair_of_places_is_a_move_or_is_forbidden) {
         "x.....x",  // deciding
         "x......",  // outside
     };
-    for (std::size_t from = 0; from < places.size(); ++from) {
-        for (std::size_t to = 0; to < places.size(); ++to) {
+    for (std::size_t from = 0; from < states.size(); ++from) {
+        for (std::size_t to = 0; to < states.size(); ++to) {
             SCOPED_TRACE(testing::Message{} << from << " to " << to);
-            ASSERT_EQ(may_move(places[from], places[to]), moves[from][to] == 'x');
+            ASSERT_EQ(may_move(states[from], states[to]), moves[from][to] == 'x');
             if (moves[from][to] != 'x') continue;
-            for (const char name : {'a', 'A'}) expect_move(name, places[from], places[to]);
+            for (const char name : {'a', 'A'}) expect_move(name, states[from], states[to]);
         }
     }
 }
@@ -184,7 +184,7 @@ TEST(WaitList, R47_only_an_older_waiter_of_the_other_kind_outranks_the_front) {
     }
 }
 
-TEST(WaitList, R56_the_place_of_the_first_decides_who_is_next) {
+TEST(WaitList, R56_the_state_of_the_first_decides_who_is_next) {
     const struct {
         const char* waiting;
         WaiterState of_first;
@@ -207,4 +207,4 @@ TEST(WaitList, R56_the_place_of_the_first_decides_who_is_next) {
 }
 
 }  // namespace
-}  // namespace redlock::detail::line_test
+}  // namespace redlock::detail::wait_list_test

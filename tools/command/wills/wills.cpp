@@ -104,7 +104,7 @@ class WillFolders {
             if (alarm != nullptr) alarm->watch(directory);
             if (is_missing(directory)) continue;  // its program has not started yet
             const auto wills =
-                redlock::detail::execute_each_will(redlock::detail::door_of(*locks), directory, skips);
+                redlock::detail::execute_each_will(redlock::detail::client_of(*locks), directory, skips);
             if (!wills) {
                 note(directory, wills.error());
                 continue;

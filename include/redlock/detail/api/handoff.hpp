@@ -33,9 +33,9 @@ namespace detail {
 
 [[nodiscard]] inline std::uint64_t handoff_number(std::string_view digits) {
     std::uint64_t value = 0;
-    const bool would_confirm = read_number(digits, value);
+    const bool is_whole = read_number(digits, value);
     const bool has_leading_zero = digits.size() > 1 && digits.front() == '0';
-    if (!would_confirm || has_leading_zero || value > (std::uint64_t{1} << 62U)) not_a_handoff();
+    if (!is_whole || has_leading_zero || value > (std::uint64_t{1} << 62U)) not_a_handoff();
     return value;
 }
 

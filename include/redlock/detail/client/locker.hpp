@@ -140,7 +140,7 @@ class Locker : public EngineEvents, public LeaseEvents, public RenewerEvents {
         if (lease.spec->pool) pools_.on_released(*lease.spec);
         queues_.on_lease_ended(lease);
     }
-    void on_lease_unclaimed(const LeasePtr& lease) noexcept final { release_in_background(lease); }
+    void on_lease_orphaned(const LeasePtr& lease) noexcept final { release_in_background(lease); }
     void on_release_answered(const Lease& lease, const Round* release) final {
         if (release == nullptr) return queues_.on_release_answered(lease, std::nullopt, now());
         queues_.on_release_answered(lease, waiting_.node_queue().rivals_of(*release, lease.spec->awaited()),

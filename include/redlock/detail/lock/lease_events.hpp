@@ -29,7 +29,7 @@ struct LeaseEvents {
     virtual void on_release_answered(const Lease& /*lease*/, const Round* /*release*/) {}
 
     /// A waiter was passed this lease, but its call has ended with an exception.
-    virtual void on_lease_unclaimed(const LeasePtr& /*lease*/) noexcept {}
+    virtual void on_lease_orphaned(const LeasePtr& /*lease*/) noexcept {}
     /// Asks for a turn at `when`, even if no call runs then. Replaces the previous request. Driver only.
     virtual void request_turn_at(TimePoint /*when*/) noexcept {}
 };

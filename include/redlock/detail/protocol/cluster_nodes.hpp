@@ -47,7 +47,7 @@ class ClusterMember {
     }
 
     /// Returns true if the member lists the slot, as "5" or in "0-99". A slot being imported does not count.
-    [[nodiscard]] bool specs(std::uint16_t slot) const noexcept {
+    [[nodiscard]] bool claims(std::uint16_t slot) const noexcept {
         for (std::string_view rest = slots_; !rest.empty();) {
             std::string_view range = take_field(rest, ' ');
             std::uint64_t first = 0;
@@ -83,7 +83,7 @@ class ClusterMember {
     while (!nodes.empty()) {
         const ClusterMember member{take_field(nodes, '\n')};
         const bool is_newer = member.epoch > (master ? master->epoch : -1);
-        if (is_newer && member.is("master") && member.specs(slot)) master = member;
+        if (is_newer && member.is("master") && member.claims(slot)) master = member;
     }
     return master;
 }

@@ -39,10 +39,11 @@ class RepairDelay {
 /// RepairDelay, because a few errors must not delay the repairs after a restart.
 class FlapDamper {
    public:
-    /// Call it for each answer; `is_return` marks a recovery. Returns true if the repairs should start now.
-    [[nodiscard]] bool on_answer(bool is_return, TimePoint now) noexcept {
+    /// Call it for each answer; `has_recovered` marks a recovery. Returns true if the repairs should start
+    /// now.
+    [[nodiscard]] bool on_answer(bool has_recovered, TimePoint now) noexcept {
         const bool was_steady = !last_ || has_passed(*last_ + steady_time, now);
-        if (is_return) {
+        if (has_recovered) {
             last_ = now;
             is_pending_ = true;
         }

@@ -88,7 +88,7 @@ class Waiting {
 
     /// If an exception ended the wait, the waiter may have been passed a lease. This releases that lease.
     void end(Wait& wait) noexcept {
-        if (const LeasePtr lease = queues_.leave(wait.waiter)) events_.on_lease_unclaimed(lease);
+        if (const LeasePtr lease = queues_.leave(wait.waiter)) events_.on_lease_orphaned(lease);
         if (wait.has_waited && reporter_) reporter_->on_wait_ended();
     }
 
