@@ -101,7 +101,9 @@ class ModelAgainstRedis : public testing::Test {
         now_us_ = time_of(replies.elements.at(0));
         is_blurred_ = before_us / 1000 != time_of(replies.elements.at(2)) / 1000;
         // A command still sees a key in its last millisecond, but Redis 8 may remove it beforehand.
-        is_expiring_ = model_.store().is_last_of_a_key(now_us_ / 1000);
+        is_expiring_ = detail::any_of(model_.store().entries(), [&](const auto& pair) {
+            return pair.second.expires_ms == now_us_ / 1000;
+        });
         return in_general_form(words, replies.elements.at(1));
     }
     test::Reply ask(const std::vector<std::string>& words) { return ask(client_, words); }

@@ -9,7 +9,6 @@
 #include "redlock/detail/base/tls_faults.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/protocol/reply.hpp"
-#include "redlock/version.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 

@@ -4,7 +4,6 @@
 
 #include <chrono>
 #include <cstddef>
-#include <string>
 #include <vector>
 
 #include "redlock/detail/base/lazy.hpp"

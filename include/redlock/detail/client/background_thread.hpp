@@ -10,7 +10,6 @@
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <thread>
 #include <utility>
 
 #include "redlock/detail/base/assert.hpp"
@@ -32,9 +31,6 @@ template <class = Lazy>
 class BackgroundThread final {
    public:
     BackgroundThread(Engine& engine, Renewer<>& renewer) : engine_{engine}, renewer_{renewer} {}
-    BackgroundThread(const BackgroundThread&) = delete;
-    BackgroundThread& operator=(const BackgroundThread&) = delete;
-    ~BackgroundThread() = default;  // join() has already run
 
     /// Call this before anything else. The owner keeps the engine alive.
     void set_owner(std::weak_ptr<void> owner) noexcept { owner_ = std::move(owner); }
@@ -44,32 +40,20 @@ class BackgroundThread final {
     /// that does not exist.
     void start() {
         const std::lock_guard lock{mutex_};
-        if (!is_running_ && !stop_by_) start_running();
+        if (!has_started_ && !stop_by_) start_running();
     }
 
-    /// Stops the thread, which waits until `until` for running renewals. Returns false if the thread is in a
-    /// user's callback because no other thread could start; that callback may be waiting for the caller.
+    /// Stops the thread, which waits until `until` for running renewals. See OwnedThread::wait_for_end().
     [[nodiscard]] bool stop(TimePoint until) {
-        std::unique_lock lock{mutex_};
-        stop_by_ = until;
-        wake();
-        while (is_running_ && !is_in_callback_) changed_.wait(lock);
-        return !is_running_;
+        request_stop(until);
+        return thread_.wait_for_end();
     }
 
-    /// Like stop(), but also waits for such a callback.
+    /// Like stop(), but it also waits for a user's callback. Call it before the destructor.
     void join(TimePoint until) {
-        {
-            const std::lock_guard lock{mutex_};
-            stop_by_ = until;
-            wake();
-        }
-        if (thread_.joinable()) thread_.join();
+        request_stop(until);
+        thread_.join();
         if (callback_threads_) callback_threads_->close();
-    }
-
-    [[nodiscard]] bool is_this_thread() const noexcept {
-        return std::this_thread::get_id() == thread_.get_id();
     }
 
     void on_due_changed() {
@@ -79,13 +63,13 @@ class BackgroundThread final {
 
     void wake_if_running() noexcept {
         const std::lock_guard lock{mutex_};
-        if (is_running_) wake();
+        if (has_started_) wake();
     }
 
     /// Makes the renewer run by `when`. Many short locks wake the thread about once a second, not once each.
     void wake_by(TimePoint when) noexcept {
         const std::lock_guard lock{mutex_};
-        if (is_running_ && wake_by_ && is_no_later(*wake_by_, when)) return;
+        if (has_started_ && wake_by_ && is_no_later(*wake_by_, when)) return;
         wake_by_ = first_of(when, engine_.now() + longest_wait);
         wake();
     }
@@ -123,16 +107,14 @@ class BackgroundThread final {
             if (!callback_threads_) callback_threads_ = make_ref<CallbackThreads>();
             callback_threads_->post(work);
         } catch (const std::exception&) {  // no thread or no memory: run it here and delay renewals
-            set_in_callback(true);
-            work();
-            set_in_callback(false);
+            thread_.run_user_code(work);
         }
     }
 
-    void set_in_callback(bool is_running) {
+    void request_stop(TimePoint until) {
         const std::lock_guard lock{mutex_};
-        is_in_callback_ = is_running;
-        changed_.notify_all();
+        stop_by_ = until;
+        wake();
     }
 
     /// Wakes the thread from any kind of wait, or starts it. Needs the mutex.
@@ -141,7 +123,7 @@ class BackgroundThread final {
         has_changed_ = true;
         if (call_ != nullptr) engine_.interrupt(*call_);
         changed_.notify_all();
-        if (is_running_ || stop_by_) return;
+        if (has_started_ || stop_by_) return;
         try {
             start_running();
         } catch (const std::exception&) {  // no thread or no memory: the next change tries again
@@ -150,14 +132,9 @@ class BackgroundThread final {
     }
 
     void start_running() {
-        REDLOCK_ASSERT(is_locked(mutex_) && !is_running_);
-        thread_ = start_thread([this] {
-            run();
-            const std::lock_guard lock{mutex_};
-            is_running_ = false;
-            changed_.notify_all();
-        });
-        is_running_ = true;
+        REDLOCK_ASSERT(is_locked(mutex_) && !has_started_);
+        thread_.start([this] { run(); });
+        has_started_ = true;
     }
 
     void run() {
@@ -252,9 +229,8 @@ class BackgroundThread final {
     std::optional<TimePoint> reminder_;  ///< when the engine needs a turn
     std::optional<TimePoint> wake_by_;
     std::optional<TimePoint> stop_by_;
-    bool is_running_ = false;
-    bool is_in_callback_ = false;  ///< the thread is running user code
-    std::thread thread_;
+    bool has_started_ = false;
+    OwnedThread thread_;
 };
 
 }}}  // namespace redlock::detail

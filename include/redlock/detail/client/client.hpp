@@ -12,9 +12,9 @@
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/module_pin.hpp"
 #include "redlock/detail/base/stop_token.hpp"
+#include "redlock/detail/base/threads.hpp"
 #include "redlock/detail/client/background_thread.hpp"
 #include "redlock/detail/client/call_host.hpp"
-#include "redlock/detail/client/io_thread.hpp"
 #include "redlock/detail/client/locker.hpp"
 #include "redlock/detail/engine/outer_loop.hpp"
 #include "redlock/detail/lock/will_entry.hpp"
@@ -29,7 +29,7 @@ class Client : public Locker<>, public CallHost {
     Client(std::unique_ptr<TransportBase> transport, std::unique_ptr<const ClockBase> clock,
            const Options& all)
         : Locker<>{std::move(transport), std::move(clock), all}, CallHost{static_cast<Locker<>&>(*this)} {
-        if (all.io_thread) io_thread_.start();
+        if (all.io_thread) io_thread_.start([this] { run_io_thread(); });
     }
 
     /// Call this before anything else. `owner` keeps this object alive.
@@ -123,9 +123,10 @@ class Client : public Locker<>, public CallHost {
     /// 2. The last owner is gone. Returns false if another thread must destroy this object: the caller may be
     /// a callback on one of our threads, or a thread that such a callback waits for.
     [[nodiscard]] bool stop_threads() noexcept {
-        if (!io_thread_.stop()) return false;
+        calls().close();
+        if (!io_thread_.wait_for_end()) return false;
         end_by_ = end();  // waiting for a renewal and draining share one node_timeout
-        return !background_thread_.is_this_thread() && background_thread_.stop(*end_by_);
+        return background_thread_.stop(*end_by_);
     }
 
     /// 3. Drains the requests in flight. Takes at most one node_timeout, but see Engine::drain().
@@ -169,6 +170,12 @@ class Client : public Locker<>, public CallHost {
         static_cast<void>(engine().run(call, std::move(task)));
     }
 
+    /// Serves Options::io_thread. Renewals have their own thread, so a slow coroutine cannot delay them.
+    void run_io_thread() {
+        const auto resume = [this](Callback& callback) { io_thread_.run_user_code([&] { callback.run(); }); };
+        calls().run({}, std::nullopt, Role::runner, resume);
+    }
+
     Task<> until_sent() { co_await engine().after_io(); }
 
     void on_unfinished() noexcept override { background_thread_.on_unfinished(); }
@@ -181,7 +188,7 @@ class Client : public Locker<>, public CallHost {
         options().will ? options().will->open(engine().context(), engine().list_digest()) : nullptr;
     BackgroundThread<> background_thread_{engine(), renewer()};
     OuterLoop<> outer_loop_{engine()};
-    IoThread io_thread_{calls()};
+    OwnedThread io_thread_;
     std::optional<TimePoint> end_by_;  ///< set by the last owner
     ModulePin pin_;
     ForkMark fork_mark_;

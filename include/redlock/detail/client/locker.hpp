@@ -172,7 +172,7 @@ class Locker : public EngineEvents, public LeaseEvents, public RenewerEvents {
     Algorithm<> algorithm_{engine_, rounds_, *this, reporter()};
     Extender<> extender_{engine_, rounds_, *this, reporter()};
     Adoption<> adoption_{engine_, rounds_, extender_, reporter()};
-    Sharing<> sharing_{engine_, rounds_, algorithm_, extender_, *this, reporter()};
+    Sharing<> sharing_{engine_, rounds_, extender_, *this, reporter()};
     Pools pools_;
     Permits<> permits_{engine_, rounds_, algorithm_, pools_};
     Attempts<> attempts_{engine_, algorithm_, permits_};
@@ -246,10 +246,13 @@ bool Locker<L>::release_in_background(const LeasePtr& lease) noexcept {
 template <class L>
 Task<std::optional<Token>> Locker<L>::hand_over(LeasePtr lease) {
     std::optional<Token> token;
-    if (!lease->take_token()) {
+    if (lease->take_token()) {
+        const bool is_handed_over = co_await algorithm_.hand_over(lease);
+        if (is_handed_over) token = lease->grant->token;
+    } else if (lease->is_valid_at(now())) {
         token = co_await sharing_.hand_over(lease);
-    } else if (co_await algorithm_.hand_over(lease)) {
-        token = lease->grant->token;
+    } else {
+        static_cast<void>(co_await algorithm_.release(lease, IfUnconnected::send, nullptr));
     }
     if (lease->state() != LeaseState::held) renewer_.forget(*lease);
     co_return token;

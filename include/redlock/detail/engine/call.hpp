@@ -12,7 +12,6 @@
 #include <vector>
 
 #include "redlock/detail/base/assert.hpp"
-#include "redlock/detail/base/list.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/ring.hpp"

@@ -16,8 +16,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstddef>
-#include <memory>
 #include <mutex>
 #include <optional>
 #include <utility>

@@ -67,10 +67,6 @@ class Lease : public RenewalState {
           passes_left{passes},
           valid_until_{until} {}
 
-    Lease(const Lease&) = delete;
-    Lease& operator=(const Lease&) = delete;
-    ~Lease() override = default;
-
     // ---- constant ----------------------------------------------------------------------------------
 
     const LockSpecPtr spec;  ///< what the call asked for; see current_spec()
@@ -323,9 +319,8 @@ class Lease : public RenewalState {
     /// holder's lease, and only a larger fencing token in the counter prevents that.
     std::optional<LeaseState> begin_hand_over(TimePoint now) {
         const std::lock_guard lock{mutex_};
-        if (current_state() == LeaseState::held && was_shortened_ && grant->fences.empty())
-            return std::nullopt;
-        if (state_ == LeaseState::held && share_ == Share::pending) return std::nullopt;
+        const bool is_unsafe = share_ == Share::pending || (was_shortened_ && grant->fences.empty());
+        if (is_unsafe && current_state() == LeaseState::held) return std::nullopt;
         return end_holding(now);
     }
 

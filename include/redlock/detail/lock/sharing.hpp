@@ -12,7 +12,6 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/engine/slot.hpp"
-#include "redlock/detail/lock/algorithm.hpp"
 #include "redlock/detail/lock/commit.hpp"
 #include "redlock/detail/lock/extender.hpp"
 #include "redlock/detail/lock/failures.hpp"
@@ -30,14 +29,9 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 template <class = Lazy>
 class Sharing {
    public:
-    Sharing(Scheduler& scheduler, RoundFactory& rounds, Algorithm<>& algorithm, Extender<>& extender,
-            LeaseEvents& events, const Reporter* reporter)
-        : scheduler_{scheduler},
-          rounds_{rounds},
-          algorithm_{algorithm},
-          extender_{extender},
-          events_{events},
-          reporter_{reporter} {}
+    Sharing(Scheduler& scheduler, RoundFactory& rounds, Extender<>& extender, LeaseEvents& events,
+            const Reporter* reporter)
+        : scheduler_{scheduler}, rounds_{rounds}, extender_{extender}, events_{events}, reporter_{reporter} {}
 
     /// Turns the lease into a reader's, with new fencing tokens. If no quorum confirms that, the lease is
     /// lost, because the old tokens may be too low and other readers may have entered (R46). If no quorum can
@@ -93,13 +87,9 @@ class Sharing {
         co_return Result<void>{};
     }
 
-    /// Hands over a lease whose token other readers use. The adopter gets a new token, because it would
+    /// Hands over a valid lease whose token other readers use. The adopter gets a new token, because it would
     /// release the old one while they still hold it (R48). Returns nothing if no quorum confirms the new one.
     Task<std::optional<Token>> hand_over(LeasePtr lease) {
-        if (!lease->is_valid_at(scheduler_.now())) {
-            static_cast<void>(co_await algorithm_.release(lease, IfUnconnected::send, nullptr));
-            co_return std::nullopt;
-        }
         Token own = rounds_.fresh_token();
         const RoundPtr round = rounds_.copy(*lease, own);
         const Verdict copied = co_await scheduler_.verdict_of(round, nullptr);
@@ -179,7 +169,6 @@ class Sharing {
 
     Scheduler& scheduler_;
     RoundFactory& rounds_;
-    Algorithm<>& algorithm_;
     Extender<>& extender_;
     LeaseEvents& events_;
     const Reporter* const reporter_;  ///< null without an observer

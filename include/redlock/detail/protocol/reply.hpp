@@ -2,7 +2,6 @@
 // A node's reply, the ballot that it becomes, and the tests that classify error replies.
 #pragma once
 
-#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>

@@ -60,12 +60,6 @@ class ModelStore {
     /// Makes keys expire in their last millisecond, as in Redis 8, instead of after it.
     void expire_early() noexcept { expires_early_ = true; }
 
-    /// Returns true if `wall_ms` is the last millisecond of any key.
-    [[nodiscard]] bool is_last_of_a_key(std::int64_t wall_ms) const {
-        return std::any_of(entries_.begin(), entries_.end(),
-                           [wall_ms](const auto& pair) { return pair.second.expires_ms == wall_ms; });
-    }
-
     [[nodiscard]] std::int64_t now_us() const noexcept { return now_us_; }
     [[nodiscard]] std::int64_t now_ms() const noexcept { return now_us_ / 1000; }
     [[nodiscard]] const Entries& entries() const noexcept { return entries_; }

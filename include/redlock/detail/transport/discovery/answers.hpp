@@ -2,7 +2,6 @@
 // Decides which seed's answer to trust.
 #pragma once
 
-#include <algorithm>
 #include <compare>
 #include <cstddef>
 #include <cstdint>
