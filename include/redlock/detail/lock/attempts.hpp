@@ -64,7 +64,7 @@ class Attempts {
             const Verdict waited = co_await scheduler_.connections_until(connect_by, call);
             if (waited == Verdict::cancelled)
                 result = Failure{errc::cancelled, describe(*spec), result.error().nodes()};
-            if (!is_worth_it()) break;
+            if (!is_worth_it() || !scheduler_.nodes().try_reconnect(*failed)) break;
             timing.latest = last_of(timing.latest, scheduler_.now() + algorithm_.least_time(*spec, attempt));
             Task<Result<LeasePtr>> task = make(spec, attempt, timing, call, failed);
             result = co_await task;
