@@ -10,6 +10,7 @@
 #include <array>
 #include <chrono>
 #include <cstddef>
+#include <cstdlib>
 #include <exception>
 #include <functional>
 #include <latch>
@@ -17,6 +18,7 @@
 #include <new>
 #include <optional>
 #include <stdexcept>
+#include <stop_token>
 #include <string>
 #include <system_error>
 #include <thread>
@@ -26,6 +28,7 @@
 #include "integration/fixture.hpp"
 #include "memory/child.hpp"
 #include "memory/failing_memory.hpp"
+#include "redlock/detail/base/scope_exit.hpp"
 #include "redlock/hiredis/api.hpp"
 
 namespace redlock::test {
@@ -216,6 +219,25 @@ TEST_F(Short, A_wait_behind_a_holder) {
 
 TEST_F(Short, An_extension) {
     try_all({take, [](Attempt& at) { return number_of(at.lock->extend(20s)); }});
+}
+
+TEST_F(Short, R46_a_share_that_loses_the_lock_triggers_lost) {
+    std::stop_token lost;
+    const auto take_and_watch = [&](Attempt& at) {
+        take(at);
+        lost = at.lock->lost();
+    };
+    const auto share = [&](Attempt& at) {
+        const redlock::detail::ScopeExit check{[&] {
+            const std::stop_token token = std::move(lost);
+            // The lock expires only after 10 s.
+            if (!at.lock->owns_lock() && !eventually(5s, [&] { return token.stop_requested(); }))
+                std::abort();
+        }};
+        return number_of(at.lock->share());
+    };
+    const Ends ends = with_ever_more_memory({take_and_watch, share}, cluster->uris(), Source::operator_new);
+    EXPECT_GT(ends.count(threw), 0U);
 }
 
 TEST_F(Short, A_release) {

@@ -3,12 +3,11 @@
 #include <gtest/gtest.h>
 
 #include <cstddef>
-#include <optional>
 #include <stop_token>
 #include <string>
 
 #include "support/eventually.hpp"
-#include "unit/scripted_world.hpp"
+#include "unit/hand_driven.hpp"
 
 namespace redlock::test {
 namespace {
@@ -57,7 +56,25 @@ TEST(Revocation, R46_a_share_that_the_nodes_do_not_answer_loses_the_lock) {
     EXPECT_TRUE(eventually(patience, [&lost] { return lost.stop_requested(); }));
 }
 
-// Four readers of one Redlock, with one token. Only `watched` and `renewed` have a timer.
+// The renewer runs only after the hand-over has ended the lease.
+TEST(Revocation, R48_lost_fires_for_the_holder_whose_hand_over_finds_the_token_gone) {
+    World world{3};
+    HandDriven client{world};
+    const auto first = client.lock("name", {.ttl = 10s});
+    first->grant->is_joinable = true;
+    const auto finder = first->join(first->spec, 10s, first->acquired_at + 1ms, plain_options());
+    ASSERT_TRUE(finder);
+    const std::stop_token lost = finder->lost_token();
+    client.keep(finder);
+    for (std::size_t i = 0; i < 3; ++i) world.erase(i, "name");
+    const auto detach = client.start_detach(finder);
+    client.pass(20ms);
+    ASSERT_TRUE(detach->is_done);
+    EXPECT_FALSE(detach->task.take());
+    EXPECT_TRUE(lost.stop_requested());
+}
+
+// Four readers of one Redlock, with one token. Only `plain` has no timer.
 struct RevokedReaders : testing::Test {
     void SetUp() override {
         ASSERT_EQ(renewed.token(), finder.token());
@@ -68,8 +85,10 @@ struct RevokedReaders : testing::Test {
         for (const ScriptedLock* each : {&finder, &plain, &watched, &renewed})
             EXPECT_FALSE(each->owns_lock());
         EXPECT_TRUE(plain.lost().stop_requested());
-        EXPECT_TRUE(eventually(
-            patience, [&] { return watched_lost.stop_requested() && renewed_lost.stop_requested(); }));
+        EXPECT_TRUE(eventually(patience, [&] {
+            return finder_lost.stop_requested() && watched_lost.stop_requested() &&
+                   renewed_lost.stop_requested();
+        }));
         world.forget_handed();
         const std::string message = plain.extend(10s).error().message();
         EXPECT_NE(message.find("a quorum of the nodes no longer has"), std::string::npos) << message;
@@ -86,6 +105,7 @@ struct RevokedReaders : testing::Test {
     ScriptedLock plain = read();
     ScriptedLock watched = read();
     ScriptedLock renewed = read(/*renew=*/true);
+    std::stop_token finder_lost = finder.lost();
     std::stop_token watched_lost = watched.lost();
     std::stop_token renewed_lost = renewed.lost();
 };

@@ -126,7 +126,7 @@ class Locker : public EngineEvents, public LeaseEvents, public RenewerEvents {
     void on_login(std::size_t node) final;
     void on_watch_due(TimePoint time) final;
     void on_repair_due(const LeasePtr& lease) final;
-    void on_extension_refused(Grant& grant) noexcept final { repairer_.on_extension_refused(grant); }
+    void on_extension_missed(Grant& grant) noexcept final { repairer_.on_extension_missed(grant); }
 
     void on_revoked(const LockSpec& spec, const Grant& grant) noexcept final {
         renewer_.on_revoked(grant);
@@ -254,7 +254,8 @@ Task<std::optional<Token>> Locker<L>::hand_over(LeasePtr lease) {
     } else {
         static_cast<void>(co_await algorithm_.release(lease, IfUnconnected::send, nullptr));
     }
-    if (lease->state() != LeaseState::held) renewer_.forget(*lease);
+    // If the hand-over has found the token gone, the renewer must still trigger lost().
+    if (lease->state() != LeaseState::held && !lease->was_revoked()) renewer_.forget(*lease);
     co_return token;
 }
 
@@ -265,7 +266,7 @@ void Locker<L>::on_lease_confirmed(const LeasePtr& lease) noexcept {
 
 template <class L>
 void Locker<L>::on_login(std::size_t node) {
-    watch_.on_node_back(node);
+    watch_.on_node_needs_check(node);
 }
 
 template <class L>

@@ -39,11 +39,15 @@ Task<ChangeStart> begin_in_order(Scheduler& scheduler, Lease& lease, Change& cha
 /// need to run, so the guard resumes one after another until one begins.
 struct ChangeGuard {
     Scheduler& scheduler;
+    LeaseEvents& events;
     Lease& lease;
 
     ~ChangeGuard() {
-        const bool is_driver = scheduler.is_driver();  // false if memory ran out before the first round
-        lease.end_change(/*resumes_next=*/is_driver);
+        const bool is_driver = scheduler.is_driver();        // false if memory ran out before the first round
+        if (lease.end_change(/*resumes_next=*/is_driver)) {  // a share() ran out of memory (R46)
+            lease.grant->revoke(nullptr);
+            events.on_revoked(*lease.spec, *lease.grant);
+        }
         if (!is_driver) return;
         while (const auto next = lease.changes().next()) scheduler.resume(*next);
     }
@@ -58,7 +62,7 @@ class Extender {
     Extender(Scheduler& scheduler, RoundFactory& rounds, LeaseEvents& events, const Reporter* reporter)
         : scheduler_{scheduler}, rounds_{rounds}, events_{events}, reporter_{reporter} {}
 
-    /// Applies the verdict of a round that has asked whether the nodes have the token. Every such round ends
+    /// Applies the verdict of a round that has asked a quorum whether it has the token. Every such round ends
     /// here. If a quorum has said no, all leases of the token are lost (R11, R48). Driver only.
     [[nodiscard]] Result<void> apply_verdict(const LockSpec& spec, Grant& grant, const Round& round,
                                              IfUnknown if_unknown = IfUnknown::keep) {
@@ -100,7 +104,7 @@ class Extender {
         if (start == ChangeStart::busy)
             start = co_await begin_in_order(scheduler_, *lease, extension.change, begin);
         if (start != ChangeStart::begun) co_return unsent(start, *lease);
-        const ChangeGuard guard{scheduler_, *lease};
+        const ChangeGuard guard{scheduler_, events_, *lease};
         if (extension.may_shorten) events_.on_lease_cut_short(*lease);
 
         const TimePoint connect_by = asked + options.connect_timeout;
@@ -138,7 +142,7 @@ class Extender {
         ChangeStart start = begin();
         if (start == ChangeStart::busy) start = co_await begin_in_order(scheduler_, *lease, change, begin);
         if (start != ChangeStart::begun) co_return false;
-        const ChangeGuard guard{scheduler_, *lease};
+        const ChangeGuard guard{scheduler_, events_, *lease};
         if (raise_to != 0 && !lease->begin_raise(raise_to, scheduler_.now())) co_return false;
 
         const Ref<ExtensionRound> round = rounds_.confirm(*lease);

@@ -145,7 +145,8 @@ class Grant final : public KeyRecords {
     // ---- driver only -------------------------------------------------------------------------------
 
     RepairState repair;
-    TimePoint extended_until{};  ///< the latest validity that any of its leases has had
+    TimePoint last_extended_at{};  ///< when KeyRecords::last_extension was sent
+    TimePoint extended_until{};    ///< the latest validity that any of its leases has had
 
     // ---- under the renewer's mutex -----------------------------------------------------------------
 

@@ -206,12 +206,12 @@ class Lease : public RenewalState {
         return ChangeStart::begun;
     }
 
-    /// See ChangeGuard. If a share() ran out of memory, the nodes' state is unknown, so the grant is revoked.
-    void end_change(bool resumes_next) noexcept {
+    /// See ChangeGuard. Returns true if a share() has begun on a held lease, but got no verdict.
+    bool end_change(bool resumes_next) noexcept {
         const std::lock_guard lock{mutex_};
-        if (state_ == LeaseState::held && share_ == Share::pending) grant->revoke(nullptr);
         extending_to_.reset();
         changes_.leave(resumes_next);
+        return current_state() == LeaseState::held && share_ == Share::pending;
     }
 
     /// Call it during a change. Fails if the lease has ended, because an adopter may rely on the ceiling.
@@ -284,7 +284,7 @@ class Lease : public RenewalState {
     /// Returns a lease with the same token and validity for another reader in this process, or null. This
     /// lease may have ended.
     [[nodiscard]] LeasePtr join(const LockSpecPtr& own_spec, std::chrono::milliseconds asked_for,
-                                TimePoint now, const Options& options) const {
+                                TimePoint now, const Options& options) {
         const bool is_recent = grant->age(now) < options.pass_limit;
         if (!is_recent || grant->is_revoked()) return nullptr;
         if (!suits(time_until(grant->granted_until, now), asked_for, options)) return nullptr;
@@ -454,7 +454,7 @@ class Lease : public RenewalState {
         return before == LeaseState::held && is_over ? LeaseState::lost : before;
     }
 
-    mutable std::mutex mutex_;  ///< guards the members below; see Share for the exception
+    mutable std::mutex mutex_;  ///< guards the members below; Share and ChangeQueue name exceptions
     LeaseState state_ = LeaseState::held;
     TimePoint valid_until_;
     bool was_shortened_ = false;

@@ -18,7 +18,7 @@ struct LeaseEvents {
     /// A quorum has confirmed an extension or a share(), but other nodes may lack the keys. Driver only.
     virtual void on_lease_confirmed(const LeasePtr& /*lease*/) noexcept {}
     /// A connected node has not granted an extension that no quorum has confirmed yet. Driver only.
-    virtual void on_extension_refused(Grant& /*grant*/) noexcept {}
+    virtual void on_extension_missed(Grant& /*grant*/) noexcept {}
     /// The token is lost, and with it all its leases. Driver only.
     virtual void on_revoked(const LockSpec& /*spec*/, const Grant& /*grant*/) noexcept {}
     /// An extension has shortened the lease, or a share() has ended.
@@ -45,7 +45,7 @@ struct ExtensionRound final : Round {
     void on_vote(Vote vote, bool is_connected) override {
         if (vote == Vote::granted) return;
         if (confirmed) return events->on_lease_confirmed(confirmed);
-        if (is_connected) events->on_extension_refused(*grant);
+        if (is_connected) events->on_extension_missed(*grant);
     }
 };
 

@@ -39,7 +39,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return spec;
 }
 
-/// Thread-safe.
+/// Thread-safe, unless noted.
 template <class = Lazy>
 class Permits {
    public:

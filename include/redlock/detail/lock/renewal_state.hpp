@@ -39,7 +39,7 @@ struct RenewalState : Timer {
 
 /// The leases of one token that the renewer has. The renewer's mutex guards it.
 struct RenewalGroup {
-    List<Lease> renewed;  ///< the first one repairs the token
+    List<Lease> renewed;  ///< the first one has the timer for repair_at
     List<Lease> watched;  ///< those without a Renewal
     std::optional<TimePoint> repair_at;
     bool is_renewing = false;
@@ -49,7 +49,7 @@ struct RenewalGroup {
 struct RepairState {
     std::chrono::nanoseconds pause{0};  ///< the wait after an incomplete repair, otherwise 0
     bool is_running = false;
-    bool is_confirmed = true;  ///< a quorum has granted or extended the lease since the last repair
+    bool is_confirmed = true;  ///< a quorum has granted or extended the lease since Repairer::end()
 };
 
 }}}  // namespace redlock::detail

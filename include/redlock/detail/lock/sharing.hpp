@@ -55,7 +55,7 @@ class Sharing {
         if (start != ChangeStart::begun) co_return extender_.unsent(start, *lease);
 
         // Cancelling a round would lose the lease, so from here on the call cannot be cancelled.
-        const ChangeGuard guard{scheduler_, *lease};
+        const ChangeGuard guard{scheduler_, events_, *lease};
         const auto as_reader = make_ref<AsReader>(spec);
         std::optional<Result<void>> unsent = co_await prepare(lease, change.deadline);
         if (lease->was_revoked()) extender_.report_if_lost(*lease);

@@ -51,7 +51,6 @@ class KeyRecords : public Counted {
 
     KeyAcks acks;
     Ref<const RoundSummary> last_extension;  ///< the last that a quorum confirmed, if any (R35)
-    TimePoint last_extended_at{};            ///< when that extension was sent
     std::uint64_t suspicions_at_quorum = 0;  ///< Nodes::suspicions() when a quorum last confirmed the keys
 
     /// Records a request that creates or extends keys. They expire `lifetime` after it runs.

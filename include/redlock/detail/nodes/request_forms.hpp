@@ -27,14 +27,14 @@ class RequestForms {
     [[nodiscard]] bool needs_text(const Command& command) noexcept {
         if (command.script() == nullptr || native_release.replaces(command)) return false;
         if (scripts_ == Scripts::by_text) return true;
-        return !loads_scripts_ && is_first_use(*command.script());
+        return !loads_scripts_ && mark_first_use(*command.script());
     }
 
     /// The login loads only the scripts of exclusive locks. Returns true if this one must be loaded first.
     [[nodiscard]] bool needs_load_first(const Command& command) noexcept {
         const Script* const script = command.script();
         if (script == nullptr || script->index < loaded_scripts.size()) return false;
-        return scripts_ == Scripts::by_name && loads_scripts_ && is_first_use(*script);
+        return scripts_ == Scripts::by_name && loads_scripts_ && mark_first_use(*script);
     }
 
     template <class Send>
@@ -59,7 +59,7 @@ class RequestForms {
     }
 
    private:
-    [[nodiscard]] bool is_first_use(const Script& script) noexcept {
+    [[nodiscard]] bool mark_first_use(const Script& script) noexcept {
         const std::uint32_t bit = 1U << script.index;
         const bool is_first = (sent_ & bit) == 0;
         sent_ |= bit;

@@ -53,7 +53,7 @@ class NodeWatch {
     }
 
     /// Call it when a node is suspected or reachable again. Only leases that it may lack are repaired.
-    void on_node_back(std::size_t i) noexcept try {
+    void on_node_needs_check(std::size_t i) noexcept try {
         if (!states_[i].has_repair_planned && renewer_.renews_any())
             scheduler_.start_background_task(repair_all(i));
     } catch (const std::bad_alloc&) {
@@ -152,7 +152,7 @@ class NodeWatch {
         const bool is_back = state.damper.on_answer(!had_answered && was_connected, now);
         // Without a run ID (behind a proxy), an unnoticed restart from a snapshot may have lost newer keys.
         if (is_back && node.eligibility.server() == 0) node.data_epoch.suspect();
-        if (has_forgotten || is_back) on_node_back(i);
+        if (has_forgotten || is_back) on_node_needs_check(i);
     }
 
     /// Returns true if the last question is still open. Questions must not pile up for a node that hangs.
@@ -188,7 +188,7 @@ class NodeWatch {
         const std::vector<LeasePtr> leases = renewer_.renewed();
         for (std::size_t n = 0; n < leases.size(); ++n) {
             if (n % Renewer<>::batch == 0) co_await scheduler_.after_io();
-            repairer_.on_node_back(leases[n], i);
+            repairer_.on_node_needs_check(leases[n], i);
         }
     }
 

@@ -40,8 +40,9 @@ struct RenewerEvents {
     ~RenewerEvents() = default;
 };
 
-/// Keeps the timers of all leases, and tells the repairer and the watch when they are due. Thread-safe. The
-/// mutex is not held during I/O, users' callbacks or RenewerEvents.
+/// Keeps the timers of the leases that are renewed or watched, and tells the repairer and NodeWatch when they
+/// are due. Thread-safe, but only one thread may call run_due(). The mutex is not held during I/O, users'
+/// callbacks or RenewerEvents.
 template <class = Lazy>
 class Renewer {
    public:
@@ -251,7 +252,7 @@ class Renewer {
 
     void report_end(const LeasePtr& lease, TimePoint now, Lock& lock) {
         remove(*lease);
-        if (lease->state() == LeaseState::released) return;
+        if (lease->state() == LeaseState::released && !lease->was_revoked()) return;
         const std::vector<Margin> margins = std::exchange(lease->margins, {});
         unlocked(lock, [&] {
             lease->expire_if_due(now);

@@ -62,13 +62,13 @@ class Repairer {
     }
 
     /// Plans a repair, because on_confirmed() may never follow.
-    void on_extension_refused(Grant& grant) noexcept {
+    void on_extension_missed(Grant& grant) noexcept {
         if (!grant.repair.is_running && grant.repair.pause.count() == 0)
             renewer_.repair_at(grant, scheduler_.now() + first_retry_pause);
     }
 
     /// Call it when node `i` is suspected or reachable again.
-    void on_node_back(const LeasePtr& lease, std::size_t i) noexcept {
+    void on_node_needs_check(const LeasePtr& lease, std::size_t i) noexcept {
         if (would_confirm(*lease, i)) return;
         lease->grant->repair.pause = {};
         start(lease);
@@ -97,15 +97,16 @@ class Repairer {
         end(*lease);
     }
 
-    /// Schedules another repair if this one was incomplete. The pause doubles up to half the ttl; by then the
-    /// renewals come sooner. A disconnected node needs no retry, because its next login starts a repair.
+    /// Follows each start(), also one that sent nothing. Plans a retry if a node still lacks the keys. The
+    /// pause doubles up to half the ttl; by then the renewals come sooner. A disconnected node needs no
+    /// retry, because its next login starts a repair.
     void end(Lease& lease) noexcept {
         RepairState& state = lease.grant->repair;
         state.is_running = state.is_confirmed = false;
-        const auto is_open = [&](std::size_t i) {
+        const auto needs_repair = [&](std::size_t i) {
             return scheduler_.nodes()[i].is_up && !would_confirm(lease, i);
         };
-        if (count_nodes(is_open) == 0) {
+        if (count_nodes(needs_repair) == 0) {
             state.pause = {};
             return;
         }
