@@ -187,10 +187,10 @@ class RoundFactory {
     /// every node, so they would keep waking each other over a permit that a bare quorum holds.
     template <class AnyRound = Round>
     [[nodiscard]] Ref<AnyRound> release(const LockSpec& spec, const Token& token,
-                                        Ref<KeyRecords> keys) const {
+                                        const Ref<KeyRecords>& keys) const {
         auto round = patient_round<AnyRound>(
             spec.has_readers() ? leave_command(spec, token) : release_command(spec, token, !spec.pool), {});
-        round->keys = std::move(keys);
+        round->keys = keys;
         return round;
     }
 
