@@ -2,14 +2,14 @@
 # Checks that the includes respect the layers. Call it with -DROOT=<include/redlock>.
 #
 #   - Only base/hiredis.hpp includes hiredis, and only base/stop_token.hpp includes <stop_token>.
-#   - Only hiredis/, platform/ and testing/ include the socket headers.
+#   - Only transport/, platform/ and testing/ include the socket headers.
 #   - Only platform/linux.hpp uses the calls that only Linux has.
-#   - No folder except api/ and hiredis/ includes hiredis/ or redlock.hpp.
+#   - No folder except api/ and transport/ includes transport/, hiredis/ or redlock.hpp.
 #   - Only tls/ and tls.hpp include OpenSSL, directly or through another header.
 #   - Only will/ and the two will.hpp include the code of wills.
 #   - A folder of detail/ includes only the floors below it.
 
-set(floors base platform tls protocol testing nodes hiredis engine lock will check waiting client api)
+set(floors base platform tls protocol testing nodes transport engine lock renewal will check waiting client api)
 
 file(GLOB_RECURSE headers RELATIVE "${ROOT}" "${ROOT}/*.hpp")
 if(NOT headers)
@@ -36,7 +36,7 @@ foreach(header IN LISTS headers)
   if(NOT place STREQUAL "base/stop_token.hpp")
     string(APPEND forbidden "|<stop_token>")
   endif()
-  if(NOT place MATCHES "^(hiredis|platform|testing)/")
+  if(NOT place MATCHES "^(transport|platform|testing)/")
     string(APPEND forbidden "|<sys/(socket|un)|<poll\\.h|<netdb|<netinet")
   endif()
   if(NOT place STREQUAL "platform/linux.hpp")
@@ -46,8 +46,8 @@ foreach(header IN LISTS headers)
       string(APPEND problems "  ${header}: ${line}\n")
     endforeach()
   endif()
-  if(place MATCHES "/" AND NOT place MATCHES "^(api|hiredis)/")
-    string(APPEND forbidden "|redlock/((detail/)?hiredis/|detail/base/hiredis|redlock\\.hpp)")
+  if(place MATCHES "/" AND NOT place MATCHES "^(api|transport|hiredis)/")
+    string(APPEND forbidden "|redlock/(hiredis/|detail/transport/|detail/base/hiredis|redlock\\.hpp)")
   endif()
   string(REGEX REPLACE "^[|]" "" forbidden "${forbidden}")
   file(STRINGS "${ROOT}/${header}" lines REGEX "^ *# *include *[<\"].*")

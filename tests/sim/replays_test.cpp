@@ -135,12 +135,6 @@ TEST(Replay, R55_far_nodes_do_not_seem_silent_to_an_early_waiter) {
     EXPECT_TRUE(has_reached_mark);
 }
 
-// Without fencing, a rival takes the lock and releases it before the process that has yielded is in the queue
-// again.
-TEST(Replay, a_process_waits_out_the_head_start_of_a_rival_that_no_counter_shows) {
-    replay({Family::readers, 4646}, Excuse::unseen_rival);
-}
-
 // One client is ten times as far from a node as the others, and there is no node to spare.
 TEST(Replay, a_race_may_stay_undecided_if_the_patience_is_too_short_for_the_farthest_contender) {
     replay({Family::granting, 13'689'860}, Excuse::far_contender);

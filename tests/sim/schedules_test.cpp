@@ -17,6 +17,7 @@
 
 #include "sim/hooks.hpp"
 #include "sim/node.hpp"
+#include "sim/relay.hpp"
 #include "sim/run.hpp"
 #include "sim/story.hpp"
 
@@ -247,20 +248,43 @@ TEST(Excuses, do_not_cover_a_key_that_a_release_has_left) {
     }
 }
 
+// Client 2 yields to client 1, and the lock is then idle. Schedules get there too rarely for a replay.
+TEST(Excuses, cover_only_a_head_start_that_a_process_without_fencing_waits_out) {
+    const auto is_excused = [](bool has_fencing, milliseconds idle) {
+        Plan plan = plan_of({Family::readers, 1});
+        plan.options.fencing = has_fencing;
+        plan.delay = std::chrono::microseconds{100};
+        Instant now{0};
+        Timeline timeline{false};
+        const std::vector<SimNode> nodes;
+        History history{plan, now, timeline, nodes};
+        Relay relay{plan, now, history};
+        relay.release(2);
+        relay.take(1);
+        relay.release(1);
+        now += idle;
+        relay.take(2);
+        EXPECT_NE(history.violation().has_value(), history.excuses().contains(Excuse::unseen_rival));
+        return !history.violation();
+    };
+    EXPECT_TRUE(is_excused(false, milliseconds{90}));
+    EXPECT_FALSE(is_excused(true, milliseconds{90}));
+    EXPECT_FALSE(is_excused(false, milliseconds{250}));
+}
+
 // Once a repeated request has cut one lease short, the node drops the keys of all later ones.
 TEST(Excuses, do_not_cover_a_second_holder_beside_another_lease) {
     std::optional<Violation> violation;
     for (std::uint64_t seed = 1; !violation; ++seed) {
         ASSERT_LT(seed, 1000U) << "no second holder was found";
         std::string shortened;
-        bool lost_connection = false;
+        bool was_cut = false;
         violation =
             violation_beside(Fault::Kind::duplicate, seed, [&](SimNode& node, ModelRedis::Words words) {
-                lost_connection = lost_connection || node.excuse_for(shortened, [](const Mishap& mishap) {
-                    return mishap.is_cut();
-                });
+                was_cut = was_cut ||
+                          node.excuse_for(shortened, [](const Mishap& mishap) { return mishap.is_cut(); });
                 if (words.back() == "exactly") shortened = token_of(words);
-                if (lost_connection && name_of(words) == "acquire") node.redis().store().erase("red");
+                if (was_cut && name_of(words) == "acquire") node.redis().store().erase("red");
             });
         if (violation && violation->property != Property::exclusion) violation.reset();
     }
