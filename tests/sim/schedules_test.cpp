@@ -194,6 +194,30 @@ std::string name_of_assumption(const testing::TestParamInfo<Part>& which) {
 INSTANTIATE_TEST_SUITE_P(First, BrokenAssumption, each_assumption(1, 600), name_of_assumption);
 INSTANTIATE_TEST_SUITE_P(Slow, BrokenAssumption, each_assumption(601, 2400), name_of_assumption);
 
+// Random faults hardly ever take a token from a quorum while several readers use it.
+TEST(FlushedNodes, revoke_a_token_for_all_its_readers) {
+    std::size_t joined = 0;
+    for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+        Plan plan = plan_of({.family = Family::readers, .seed = seed, .broken = Broken::memory});
+        plan.options.restart_quarantine = {};
+        plan.client_count = 1;
+        plan.worker_count[0] = 4;
+        plan.operation_count = 6;
+        plan.faults.clear();
+        for (int half_ttls = 1; half_ttls <= 4; ++half_ttls) {
+            for (std::uint32_t node = 0; node < plan.node_count; ++node) {
+                Fault fault{.kind = Fault::Kind::crash_lose, .at = plan.ttl * half_ttls / 2, .node = node};
+                fault.flush_in_place();
+                plan.faults.push_back(fault);
+            }
+        }
+        const Outcome outcome = run(plan);
+        ASSERT_FALSE(outcome.violation) << "seed " << seed << ": " << outcome.violation->what;
+        joined += outcome.readers.joined;
+    }
+    EXPECT_GT(joined, 50U);
+}
+
 // ---- faults planted beside an excuse ----------------------------------------------------------------------
 
 // Changes a node's data after each request, and leaves no record of that.
