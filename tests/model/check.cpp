@@ -13,6 +13,7 @@
 #include "exclusion_variants.hpp"
 #include "fencing_variants.hpp"
 #include "joining_variants.hpp"
+#include "keeping_variants.hpp"
 #include "raising_variants.hpp"
 #include "readers_variants.hpp"
 #include "repeating_variants.hpp"
@@ -129,5 +130,6 @@ int main(int argc, char** argv) {
     checker.check("raising", "a holder that gets its key back", model::raising::variants());
     checker.check("will", "a will that frees a dead holder's lock", model::will::variants());
     checker.check("repeating", "a writer that asks again", model::repeating::variants());
+    checker.check("keeping", "a writer that shortens and renews", model::keeping::variants());
     return checker.exit_status();
 }

@@ -8,7 +8,8 @@
 //  - A failed attempt is undone, and the next one has a new token. The undo may run late, or never.
 //  - A put-back does the same as a stray acquire or a stray extension.
 //  - A shortening extension cannot run after its node has confirmed it or a later request. That needs the
-//    order of one connection, and that a new connection kills the old one.
+//    order of one connection, and that a new connection kills the old one. This model has no counters;
+//    keeping.hpp shows that a lease with fencing needs neither.
 #pragma once
 
 #include <algorithm>

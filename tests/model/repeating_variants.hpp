@@ -19,7 +19,7 @@ inline Variants right_variants() {
     };
 }
 
-// The library has this gap; README.md explains it.
+// The library has this gap without fencing; README.md explains it.
 inline Variants gaps() {
     return {
         {"gap: a shortening extension is sent once, and runs after a later request",
