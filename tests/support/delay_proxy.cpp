@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <sys/timerfd.h>
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <cstdint>
@@ -62,10 +63,29 @@ void DelayProxy::resume(std::size_t node) {
 }
 
 void DelayProxy::cut(std::size_t node) {
-    command([this, node] {
-        for (auto& link : links_) {
-            if (link->node == nodes_.at(node).get()) close(*link);
-        }
+    for_each_link(node, [this](Link& link) { close(link); });
+}
+
+void DelayProxy::set_rate(std::size_t node, double requests_per_s) {
+    const std::chrono::duration<double> each{requests_per_s > 0 ? 1 / requests_per_s : 0};
+    command([this, node, each] {
+        nodes_.at(node)->per_request = std::chrono::round<std::chrono::nanoseconds>(each);
+    });
+}
+
+void DelayProxy::strand(std::size_t node) {
+    for_each_link(node, [](Link& link) { link.stranded = true; });
+}
+
+void DelayProxy::reset_stranded(std::size_t node) {
+    for_each_link(node, [](const Link& link) {
+        if (link.stranded) ::shutdown(link.sources[index(Direction::to_node)].get(), SHUT_RDWR);
+    });
+}
+
+void DelayProxy::deliver_stranded(std::size_t node) {
+    for_each_link(node, [this](Link& link) {
+        if (std::exchange(link.stranded, false)) deliver(link, Direction::to_node);
     });
 }
 
@@ -100,6 +120,14 @@ void DelayProxy::set_mode(std::size_t node, Direction direction, Mode mode) {
     command([this, node, direction, mode] {
         nodes_.at(node)->modes[index(direction)] = mode;
         for (auto& link : links_) deliver(*link, direction);
+    });
+}
+
+void DelayProxy::for_each_link(std::size_t node, const std::function<void(Link&)>& action) {
+    command([this, node, &action] {
+        for (auto& link : links_) {
+            if (link->node == nodes_.at(node).get() && !link->closed) action(*link);
+        }
     });
 }
 
@@ -188,11 +216,50 @@ void DelayProxy::release_due() {
     while (!parcels_.empty() && parcels_.front().due <= now) {
         auto parcel = std::move(parcels_.front());
         parcels_.pop_front();
-        if (parcel.link->closed) continue;
-        parcel.link->ready[index(parcel.direction)] += parcel.bytes;
-        if (parcel.bytes.empty()) parcel.link->ended[index(parcel.direction)] = true;
-        deliver(*parcel.link, parcel.direction);
+        const Node& node = *parcel.link->node;
+        const bool has_queue = node.per_request.count() > 0 || !node.queue.empty();
+        if (parcel.direction == Direction::to_node && has_queue) {
+            enqueue(parcel);
+        } else {
+            arrive(parcel);
+        }
     }
+    for (auto& node : nodes_) serve(*node, now);
+}
+
+void DelayProxy::enqueue(const Parcel& parcel) {
+    std::string_view rest = parcel.bytes;
+    do {
+        const auto line_end = rest.find("\n*");
+        const auto size = line_end == std::string_view::npos ? rest.size() : line_end + 1;
+        parcel.link->node->queue.push_back(
+            {parcel.due, parcel.link, parcel.direction, std::string{rest.substr(0, size)}});
+        rest.remove_prefix(size);
+    } while (!rest.empty());
+}
+
+DelayProxy::TimePoint DelayProxy::next_turn(const Node& node) {
+    if (node.queue.empty()) return TimePoint::max();
+    const Parcel& first = node.queue.front();
+    const TimePoint begin = std::max(node.served_at, first.due);
+    const bool begins_request = first.bytes.starts_with('*') && !first.link->closed;
+    return begins_request ? begin + node.per_request : begin;
+}
+
+// A turn counts from the one before and not from `now`, so a late wake-up does not lower the rate.
+void DelayProxy::serve(Node& node, TimePoint now) {
+    while (next_turn(node) <= now) {
+        node.served_at = next_turn(node);
+        arrive(node.queue.front());
+        node.queue.pop_front();
+    }
+}
+
+void DelayProxy::arrive(const Parcel& parcel) {
+    if (parcel.link->closed) return;
+    parcel.link->ready[index(parcel.direction)] += parcel.bytes;
+    if (parcel.bytes.empty()) parcel.link->ended[index(parcel.direction)] = true;
+    deliver(*parcel.link, parcel.direction);
 }
 
 // Closes at once, although parcels in transit keep the object alive. A child that is starting a server has
@@ -209,13 +276,14 @@ void DelayProxy::deliver(Link& link, Direction direction) {
     if (link.closed) return;
     auto& bytes = link.ready[index(direction)];
     const auto mode = link.node->modes[index(direction)];
-    if (mode == Mode::hold) return;
+    if (mode == Mode::hold || (link.stranded && direction == Direction::to_node)) return;
     if (mode == Mode::drop) bytes.clear();
     while (!bytes.empty()) {
         const auto sent =
             ::send(link.sources[other(direction)].get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
         if (sent < 0 && errno == EINTR) continue;
         if (sent < 0 && (errno == EAGAIN || errno == ENOTCONN)) return;
+        if (sent < 0 && link.stranded) break;  // the client is gone, but its bytes must still arrive
         if (sent < 0) return close(link);
         bytes.erase(0, static_cast<std::size_t>(sent));
     }
@@ -223,7 +291,9 @@ void DelayProxy::deliver(Link& link, Direction direction) {
 }
 
 void DelayProxy::set_timer() {
-    const auto due = parcels_.empty() ? TimePoint{} : parcels_.front().due;
+    auto due = parcels_.empty() ? TimePoint::max() : parcels_.front().due;
+    for (const auto& node : nodes_) due = std::min(due, next_turn(*node));
+    if (due == TimePoint::max()) due = TimePoint{};  // disarms
     if (due == armed_) return;
     armed_ = due;
     const auto since_epoch = due.time_since_epoch();

@@ -4,7 +4,8 @@
 //
 // Bytes are released at their due time (timerfd, so no timer slack), in order, with TCP_NODELAY. A node can
 // be made to hang (bytes wait, and arrive late on resume), to swallow bytes (blackhole), or be cut off
-// (connections closed).
+// (connections closed). It can also be limited to a rate of requests, or get the bytes of a connection after
+// the client has closed it.
 #pragma once
 
 #include <sys/epoll.h>
@@ -55,6 +56,16 @@ class DelayProxy {
     void resume(std::size_t node);
     // Closes all connections to the node. New ones are accepted and follow the node's mode.
     void cut(std::size_t node);
+    // Passes on so many requests per second, from one queue for all connections to the node; 0: no limit. A
+    // new rate also applies to the requests that wait. Those of a closed connection are dropped once a reply
+    // to it fails, as in a server. It counts the lines that begin with '*', so it does not work with TLS.
+    void set_rate(std::size_t node, double requests_per_s);
+    // The connections that are open now pass nothing more to the node, not even their end. New ones work.
+    void strand(std::size_t node);
+    // Closes the stranded connections at the client. For the node they stay open.
+    void reset_stranded(std::size_t node);
+    // Their bytes arrive now, unless the node has closed them meanwhile.
+    void deliver_stranded(std::size_t node);
     [[nodiscard]] std::size_t connections();
 
    private:
@@ -68,12 +79,22 @@ class DelayProxy {
         void* owner = nullptr;
         Direction reads = Direction::to_node;  // for an end: the direction that is read there
     };
+    struct Link;
+    struct Parcel {
+        TimePoint due;
+        std::shared_ptr<Link> link;
+        Direction direction = Direction::to_node;
+        std::string bytes;  // empty: the stream ended here
+    };
     struct Node {
         Address upstream;
         Address listening;
         FileDescriptor listener;
         Mark mark;
         std::array<Mode, 2> modes{Mode::forward, Mode::forward};
+        std::chrono::nanoseconds per_request{0};
+        std::deque<Parcel> queue;  // have travelled, and wait for their turn; at most one request each
+        TimePoint served_at{};     // when the latest of them had its turn
     };
     // A client's connection and the matching connection to the node. The arrays are indexed by Direction.
     struct Link : std::enable_shared_from_this<Link> {
@@ -82,13 +103,8 @@ class DelayProxy {
         std::array<std::string, 2> ready;       // due, but held or not yet taken by the socket
         std::array<bool, 2> ended{};            // the end of the stream is due
         std::array<Mark, 2> marks;
+        bool stranded = false;
         bool closed = false;
-    };
-    struct Parcel {
-        TimePoint due;
-        std::shared_ptr<Link> link;
-        Direction direction = Direction::to_node;
-        std::string bytes;  // empty: the stream ended here
     };
 
     static std::size_t index(Direction direction) { return static_cast<std::size_t>(direction); }
@@ -99,6 +115,9 @@ class DelayProxy {
     void watch(int fd, std::uint32_t events, Mark* mark) const;
 
     void set_mode(std::size_t node, Direction direction, Mode mode);
+
+    // Runs `action` on the proxy's thread, for each open connection to the node.
+    void for_each_link(std::size_t node, const std::function<void(Link&)>& action);
 
     // Runs `action` on the proxy's thread and waits for it, so that no other lock is needed.
     void command(const std::function<void()>& action);
@@ -115,6 +134,13 @@ class DelayProxy {
     void receive(Link& link, Direction direction, bool ending);
 
     void release_due();
+
+    static void enqueue(const Parcel& parcel);
+    // Returns when the first parcel of the node's queue has its turn, or TimePoint::max() if there is none.
+    static TimePoint next_turn(const Node& node);
+    void serve(Node& node, TimePoint now);
+
+    void arrive(const Parcel& parcel);
 
     void close(Link& link) const;
 

@@ -130,6 +130,10 @@ void RedisServer::start() {
     };
     add(options_.arguments);
     if (options_.tls) add(options_.tls->arguments);
+    if (!options_.preload.empty()) {
+        command.arguments.insert(command.arguments.begin(),
+                                 {"/usr/bin/env", "LD_PRELOAD=" + options_.preload});
+    }
     log_mark_ = log().size();
     process_.start(command);
 }

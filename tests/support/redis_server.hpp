@@ -43,6 +43,7 @@ struct ServerOptions {
     std::optional<ServerTls> tls{};        // also listen with TLS, on another free port
     std::chrono::milliseconds start_timeout{20'000};
     bool is_cluster_member = false;  // needs `tcp` or `tls`, or all members would share one bus port
+    std::string preload{};           // LD_PRELOAD for this server alone, also after a restart
 };
 
 enum class Data { keep, discard };
