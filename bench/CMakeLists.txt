@@ -22,8 +22,8 @@ redlock_use(redlock_bench_goodput)
 target_link_libraries(redlock_bench_goodput PRIVATE redlock_test_support)
 
 # Their scripts build these themselves, some also with older headers. Here they only have to compile.
-add_library(redlock_bench_renewal OBJECT renewal/cell.cpp renewal/idle.cpp renewal/load.cpp renewal/storm.cpp
-                                         node_cost/node_cost.cpp waiting/row.cpp)
+add_library(redlock_bench_renewal OBJECT renewal/cell.cpp renewal/idle.cpp renewal/load.cpp renewal/slow.cpp
+                                         renewal/storm.cpp node_cost/node_cost.cpp waiting/row.cpp)
 redlock_use(redlock_bench_renewal COMPILED)
 target_link_libraries(redlock_bench_renewal PRIVATE redlock_test_support)
 target_compile_options(redlock_bench_renewal PRIVATE -O0)

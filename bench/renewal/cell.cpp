@@ -39,8 +39,8 @@ struct Cell {
 };
 
 Cell parse(const std::vector<std::string>& words) {
-    if (words.size() != 6 || (words[4] != "none" && words[4] != "dies" && words[4] != "hangs"))
-        throw std::invalid_argument{"expected LOCKS WIDTH TRIP_MS,... SPREAD_MS none|dies|hangs TIMEOUT_MS"};
+    if (words.size() != 5 || (words[4] != "none" && words[4] != "dies" && words[4] != "hangs"))
+        throw std::invalid_argument{"expected LOCKS WIDTH TRIP_MS,... SPREAD_MS none|dies|hangs"};
     Cell cell;
     cell.locks = std::stoul(words[0]);
     cell.width = std::stoul(words[1]);
@@ -49,7 +49,6 @@ Cell parse(const std::vector<std::string>& words) {
         cell.round_trips.emplace_back(std::stoi(trip) * 1ms);
     cell.spread = std::stoi(words[3]) * 1ms;
     cell.fault = words[4];
-    if (words[5] != "0") cell.options.node_timeout = std::stoi(words[5]) * 1ms;
     cell.options.connect_timeout = 5s;
     return cell;
 }
@@ -104,7 +103,7 @@ void run(const Cell& cell) {
 
     const auto lost =
         std::count_if(held.begin(), held.end(), [](const Lock& lock) { return !lock.owns_lock(); });
-    std::printf("%td %zu %.1f\n", lost, cell.locks - held.size(), percent);
+    std::printf("%td %zu %.3f\n", lost, cell.locks - held.size(), percent);
     proxies.clear();  // no release waits for a node that is gone
     cluster.kill_first(cluster.size());
 }
