@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Plans a schedule in which renewed locks must be kept: one minority of the nodes after another is faulty,
 // while rivals wait, poll and read. The next fault comes 2 s after a restart, and a ttl after any other.
+// In some outages, a majority has slow disks.
 #pragma once
 
 #include <algorithm>
@@ -12,12 +13,14 @@
 
 #include "sim/plan.hpp"
 #include "sim/random.hpp"
+#include "sim/slow_disk_plan.hpp"
 
 namespace redlock::sim {
 
 class KeepPlanner {
    public:
-    explicit KeepPlanner(const Schedule& schedule) : random_{schedule.entropy(), 6000} {
+    explicit KeepPlanner(const Schedule& schedule)
+        : random_{schedule.entropy(), 6000}, unusual_{schedule.entropy(), 6300} {
         plan_.family = schedule.family;
         plan_.seed = schedule.entropy();
         plan_.depth = schedule.depth;
@@ -32,14 +35,17 @@ class KeepPlanner {
         is_rolling_ = random_.one_in(3);
         for (int left = is_rolling_ || random_.one_in(6) ? 3 : 2; left > 0; --left) {
             const auto first = static_cast<std::ptrdiff_t>(plan_.faults.size());
-            const Instant end = draw_outage(at);
+            const OutageKind kind = draw_outage_kind();
+            const Instant end = draw_outage(kind, at);
             const bool is_restart = std::all_of(plan_.faults.begin() + first, plan_.faults.end(),
                                                 [](const Fault& fault) { return fault.is_restart(); });
             Instant pause = plan_.ttl;
             if (is_restart) pause = std::min(pause, Plan::restart_pause + plan_.time_to_confirm());
             const Instant two_renewals = Instant{plan_.ttl} * 2 / 3 + plan_.time_to_spread();
-            plan_.outages.push_back({at, end, end + std::min(pause - Instant{1}, two_renewals)});
+            plan_.outages.push_back({at, end, end + std::min(pause - Instant{1}, two_renewals), kind});
             at = end + pause;
+            // It costs as much as two others. A crowd needs a second outage.
+            if (kind == OutageKind::slow_disks && plan_.crowd == 0) --left;
         }
         plan_.holds_until = at;
         return std::move(plan_);
@@ -47,6 +53,7 @@ class KeepPlanner {
 
    private:
     using Kind = Fault::Kind;
+    using OutageKind = Plan::Outage::Kind;
 
     /// In these, the reconnect delay grows far beyond the ttl.
     [[nodiscard]] bool has_long_outages() const noexcept { return plan_.seed % 64 == 7; }
@@ -104,8 +111,15 @@ class KeepPlanner {
         for (auto& skew : plan_.wall_skew_us) skew = random_.either_way(60'000'000);
     }
 
-    /// Adds the faults of one minority, and returns when the last has ended.
-    [[nodiscard]] Instant draw_outage(Instant at) {
+    /// Rivals that poll without a rest would use up the events in a long outage.
+    [[nodiscard]] OutageKind draw_outage_kind() {
+        if (is_rolling_ || plan_.poll_pause < plan_.delay) return OutageKind::usual;
+        return unusual_.one_in(16) ? OutageKind::slow_disks : OutageKind::usual;
+    }
+
+    /// Adds the faults of an outage, and returns when the last has ended.
+    [[nodiscard]] Instant draw_outage(OutageKind kind, Instant at) {
+        if (kind == OutageKind::slow_disks) return SlowDiskPlanner{plan_, unusual_}.draw(at);
         if (!is_rolling_ && plan_.depth == Depth::streams && random_.one_in(16)) return fill_all_nodes(at);
         Instant end = at;
         const auto count = static_cast<std::uint32_t>(random_.between(1, (plan_.node_count - 1) / 2));
@@ -183,6 +197,7 @@ class KeepPlanner {
     }
 
     Random random_;
+    Random unusual_;  ///< for the outages that are not OutageKind::usual
     Plan plan_;
     std::uint32_t next_node_ = 0;
     bool is_rolling_ = false;  ///< all faults are restarts without persistence

@@ -50,7 +50,8 @@ class Keeper {
             // If a majority is in quarantine, a try fails at once. A tight loop would use up the events.
             if (!lease && client_.last_failure_ == errc::unreachable && plan_.poll_pause < plan_.delay)
                 co_await sleep(plan_.longest_round_trip());
-            if (lease && !only_passes_by) lease = co_await hold(std::move(lease), random);
+            if (lease && !only_passes_by && !kept_.are_calls_too_slow())
+                lease = co_await hold(std::move(lease), random);
             if (lease) kept_.on_release(*lease);
             if (lease && !client_.is_over_) co_await client_.release(std::move(lease));
             co_await sleep(random.between(Instant{0}, plan_.poll_pause));
@@ -103,6 +104,7 @@ class Keeper {
             REDLOCK_MARK("holder_unlocks_lost_lock", lease->state() == detail::LeaseState::lost);
             if (lease->state() == detail::LeaseState::lost) break;
             const std::uint64_t next = time_left().count() > 0 ? random.below(3) : 0;
+            if (next != 0 && kept_.are_calls_too_slow()) continue;
             // A node that misses a share() leaves a bare quorum, as one that misses an acquire does.
             if (next == 1 && kept_.has_time_to_spread() && kept_.has_quorum_for_share()) {
                 const bool is_shared = co_await client_.share(lease);

@@ -40,6 +40,14 @@ class KeptLocks {
         return true;
     }
 
+    /// Returns true if a call that begins or ends now may meet slow disks, which outlast its patience.
+    [[nodiscard]] bool are_calls_too_slow() const {
+        return std::ranges::any_of(plan_.outages, [&](const Plan::Outage& outage) {
+            return outage.kind == Plan::Outage::Kind::slow_disks &&
+                   now_ > outage.start - plan_.time_to_spread() && now_ <= outage.end;
+        });
+    }
+
     void add(SimLeasePtr lease) {
         leases_.push_back({std::move(lease), now_, given(!has_time_to_spread(), Excuse::new_lock)});
     }

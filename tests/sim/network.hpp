@@ -43,6 +43,7 @@ struct Message {
     std::string bytes{};  ///< the request, the notice, or a hello's channel
     ModelReply reply{};
     detail::NodeInfo info{};
+    Instant posted_at{0};
 };
 
 /// A message that has reached a client but that its transport has not read yet.
@@ -224,7 +225,7 @@ class Network {
 
     void deliver_to_node(ConnectionId id) {
         Connection& connection = connections_[id];
-        const Instant free_at = std::max({nodes_[connection.node].hung_until(), connection.held_until,
+        const Instant free_at = std::max({nodes_[connection.node].free_at(), connection.held_until,
                                           link(connection.client, connection.node).blocked_until});
         if (free_at > now_) return queue_.add(free_at, Event::Kind::to_node, id);
         if (connection.to_node.messages.empty()) return;
@@ -242,7 +243,13 @@ class Network {
     /// Returns the client that received a message, if any.
     std::optional<std::uint32_t> deliver_to_client(ConnectionId id) {
         Connection& connection = connections_[id];
-        const Instant free_at = link(connection.client, connection.node).blocked_until;
+        const Link& way = link(connection.client, connection.node);
+        Instant free_at = way.blocked_until;
+        if (const auto& messages = connection.to_client.messages; !messages.empty()) {
+            const Disk& disk = nodes_[connection.node].disk();
+            free_at =
+                std::max(free_at, disk.arrival_of(messages.front().posted_at, way.distance + plan_.delay));
+        }
         if (free_at > now_) {
             queue_.add(free_at, Event::Kind::to_client, id);
             return std::nullopt;
@@ -299,6 +306,7 @@ class Network {
     void post(Pipe& pipe, Message message, Event::Kind kind, ConnectionId id) {
         const Instant arrival = now_ + delay_of(id, message);
         pipe.last_arrival = std::max(pipe.last_arrival, arrival);
+        message.posted_at = now_;
         pipe.messages.push_back(std::move(message));
         queue_.add(pipe.last_arrival, kind, id);
     }

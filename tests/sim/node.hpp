@@ -17,6 +17,7 @@
 #include "redlock/detail/nodes/transport.hpp"
 #include "sim/clock.hpp"
 #include "sim/counter_watch.hpp"
+#include "sim/disk.hpp"
 #include "sim/mishaps.hpp"
 #include "sim/model.hpp"
 #include "sim/plan.hpp"
@@ -54,7 +55,9 @@ class SimNode {
     [[nodiscard]] ModelRedis& redis() noexcept { return redis_; }
     [[nodiscard]] std::int64_t wall_us() const noexcept { return time_.wall_us(*now_); }
     [[nodiscard]] bool is_up() const noexcept { return down_ == 0; }
-    [[nodiscard]] Instant hung_until() const noexcept { return hung_until_; }
+    /// Returns the earliest time at which the process can run a request that is there now.
+    [[nodiscard]] Instant free_at() const noexcept { return std::max(hung_until_, disk_.next_batch(*now_)); }
+    [[nodiscard]] Disk& disk() noexcept { return disk_; }
     [[nodiscard]] Instant replica_until() const noexcept { return replica_until_; }
 
     /// Counts the conditional deletes that removed a key, and those that the node did not permit.
@@ -93,9 +96,11 @@ class SimNode {
             if (!refusal.is_of_writes) return ModelReply::error(std::string{refusal.text});
             write_refusal = refusal.text;
         }
+        if (is_replica()) write_refusal = read_only;
+        if (disk_.is_slow(*now_) && write_refusal.empty() && would_write(words)) disk_.on_write(*now_);
         redis_.store().set_time(wall_us());
         const CounterWatch counters{redis_.store(), words, counters_};
-        ModelReply reply = redis_.execute(words, wall_us(), is_replica() ? read_only : write_refusal);
+        ModelReply reply = redis_.execute(words, wall_us(), write_refusal);
         if (is_native_delete(words[0]) && reply.integer == 1) ++native_deletes_;
         if (const std::string_view fault = counters.finish(); counter_fault_.empty()) counter_fault_ = fault;
         return reply;
@@ -168,6 +173,7 @@ class SimNode {
     void go_down() noexcept {
         ++down_;
         hung_until_ = Instant{0};
+        disk_.on_crash();
     }
     void come_back() noexcept {
         if (--down_ == 0) be_replaced();
@@ -185,6 +191,14 @@ class SimNode {
     static constexpr std::int64_t old_us = std::int64_t{400} * 86'400'000'000;
 
     [[nodiscard]] bool is_replica() const noexcept { return *now_ < replica_until_; }
+
+    /// Runs the request up to its first write, which has no effect.
+    [[nodiscard]] bool would_write(ModelRedis::Words words) {
+        constexpr std::string_view stop = "ERR this is a rehearsal";
+        const bool writes = redis_.execute(words, wall_us(), stop).text == stop;
+        static_cast<void>(redis_.channels().take_notices());
+        return writes;
+    }
 
     [[nodiscard]] bool has_native(std::string_view name) const noexcept {
         using detail::ConditionalDelete;
@@ -216,6 +230,7 @@ class SimNode {
     }
 
     ModelRedis redis_;
+    Disk disk_;
     std::multimap<std::string, Mishap, std::less<>> mishaps_;
     CounterRecords counters_;
     NodeTime time_;

@@ -51,7 +51,7 @@ struct Fault {
         unsubscribe,     ///< a subscriber's connection closes; the node may not notice
         forbid,          ///< a node forbids the channels or the queues for a while
         demote,          ///< a node is a replica for a while
-        // The remaining kinds occur only at Depth::streams.
+        // The next kinds occur only at Depth::streams.
         dead,       ///< a connection acknowledges everything but delivers nothing
         hang_up,    ///< a node closes connections for a while: before, during or after the login
         crowded,    ///< a node is at its client limit for a while
@@ -64,13 +64,18 @@ struct Fault {
         loss,       ///< a set of links loses `amount` percent of its packets for a while
         forget,  ///< a middlebox forgets the connections on a set of links; if `amount` is 1, it resets them
         throttle,  ///< for a while, a client pauses again and again for `amount` microseconds
+        // Only schedules in which locks must be kept have the remaining kinds.
+        slow_disk,  ///< for a while, each fsync of a node takes `amount` microseconds; see Disk
     };
-    static constexpr std::size_t kind_count = 34;
+    static constexpr std::size_t kind_count = 35;
     /// These kinds occur only at Depth::messages, because TCP neither repeats nor drops data.
     [[nodiscard]] static constexpr bool is_of_messages(Kind kind) noexcept {
         return kind == Kind::duplicate || kind == Kind::notice_lost || kind == Kind::notice_late;
     }
-    [[nodiscard]] static constexpr bool is_of_streams(Kind kind) noexcept { return kind >= Kind::dead; }
+    [[nodiscard]] static constexpr bool is_of_streams(Kind kind) noexcept {
+        return kind >= Kind::dead && !is_of_keeping(kind);
+    }
+    [[nodiscard]] static constexpr bool is_of_keeping(Kind kind) noexcept { return kind >= Kind::slow_disk; }
 
     Kind kind{};
     Instant at{0};
@@ -126,7 +131,8 @@ struct Fault {
                                                                     "slot moves",
                                                                     "packets lost",
                                                                     "connections forgotten",
-                                                                    "client throttled"};
+                                                                    "client throttled",
+                                                                    "slow disk"};
     return names[static_cast<std::size_t>(kind)];
 }
 
@@ -208,11 +214,17 @@ struct Plan {
     static constexpr milliseconds restart_pause{2000};
     static constexpr milliseconds hoard_ttl = std::chrono::minutes{5};
 
-    /// A time in which nodes are faulty: a minority if locks must be kept, and all if they must be granted.
+    /// A time in which nodes are faulty: all if locks must be granted, and mostly a minority if they must be
+    /// kept.
     struct Outage {
+        enum class Kind : std::uint8_t {
+            usual,
+            slow_disks,  ///< of a majority; renewals get through, but calls do not
+        };
         Instant start;
         Instant end;
         Instant repaired_by{0};  ///< if locks must be kept, every node has every key again by then
+        Kind kind = Kind::usual;
     };
     /// A call that arrives at its time, whatever became of the earlier ones.
     struct Call {

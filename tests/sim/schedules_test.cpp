@@ -101,7 +101,7 @@ void expect_all_faults(const Totals& totals, Depth depth) {
         const bool is_foreign =
             depth == Depth::streams ? Fault::is_of_messages(kind) : Fault::is_of_streams(kind);
         const bool is_allowed = kind != Fault::Kind::clock_forward && kind != Fault::Kind::migration &&
-                                kind != Fault::Kind::throttle && !is_foreign;
+                                kind != Fault::Kind::throttle && !Fault::is_of_keeping(kind) && !is_foreign;
         EXPECT_EQ(totals.faults[i] > 0, is_allowed) << to_string(kind);
     }
 }

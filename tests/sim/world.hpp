@@ -455,6 +455,9 @@ class World {
                 queue_.add(until, Event::Kind::fault_end, index);
                 break;
             case Kind::hang: node.hang(until); break;
+            case Kind::slow_disk:
+                node.disk().slow_down(std::chrono::microseconds{fault.amount}, until);
+                break;
             case Kind::demote: node.demote(until); break;
             case Kind::flush_scripts: node.redis().forget_scripts(); break;
             case Kind::clock_forward: node.set_clock_by(std::chrono::microseconds{fault.amount}); break;

@@ -286,6 +286,7 @@ class Network {
         enum class Kind : std::uint8_t { open, bytes, end, reset };
         Kind kind{};
         std::string bytes{};
+        Instant posted_at{0};
     };
     struct Pipe {
         std::deque<Piece> pieces{};
@@ -370,7 +371,7 @@ class Network {
             const std::size_t most = std::min(bytes.size() - done, piece_max);
             const bool is_cut = bytes.size() > 1 && piece_max < whole;
             const auto size = is_cut ? 1 + link.random.below(most) : most;
-            pipe.pieces.push_back({piece.kind, bytes.substr(done, size)});
+            pipe.pieces.push_back({piece.kind, bytes.substr(done, size), now_});
             queue_.add(arrival, kind, id);
             done += size;
             if (is_cut) arrival += link.random.between(Instant{0}, Instant{2'000});
@@ -401,9 +402,17 @@ class Network {
 
     // ---- at the client -----------------------------------------------------------------------------
 
+    /// Returns when the next piece arrives if an fsync has held it up, and 0 otherwise.
+    [[nodiscard]] Instant after_fsync(const Connection& connection) {
+        const std::deque<Piece>& pieces = connection.to_client.pieces;
+        if (pieces.empty()) return Instant{0};
+        const Disk& disk = nodes_[connection.server].disk();
+        return disk.arrival_of(pieces.front().posted_at, link_of(connection).distance + plan_.delay);
+    }
+
     std::optional<std::uint32_t> deliver_to_client(ConnectionId id) {
         Connection& connection = connections_[id];
-        const Instant free_at = passage(connection.to_client, connection);
+        const Instant free_at = std::max(after_fsync(connection), passage(connection.to_client, connection));
         if (free_at > now_) {
             queue_.add(free_at, Event::Kind::to_client, id);
             return std::nullopt;
@@ -475,7 +484,7 @@ class Network {
         SimNode& node = nodes_[connection.server];
         if (connection.to_server.pieces.empty()) return;
         const bool is_kernels = connection.to_server.pieces.front().kind == Piece::Kind::open;
-        const Instant process_free_at = is_kernels ? Instant{0} : node.hung_until();
+        const Instant process_free_at = is_kernels ? Instant{0} : node.free_at();
         const Instant free_at =
             std::max({process_free_at, connection.held_until, passage(connection.to_server, connection)});
         if (free_at > now_) return queue_.add(free_at, Event::Kind::to_node, id);
