@@ -15,6 +15,7 @@ struct Event {
     enum class Kind : std::uint8_t {
         to_node,    ///< the next message of a connection reaches its node
         to_client,  ///< the next message of a connection reaches its client
+        turn,       ///< a node whose rate is low gets to its next request
         ghost,      ///< a request is executed a second time
         echo,       ///< a notice reaches its client late
         lookup,     ///< a host name lookup finishes

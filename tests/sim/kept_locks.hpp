@@ -72,10 +72,22 @@ class KeptLocks {
             std::ranges::find(leases_, &lease, [](const Kept& each) { return each.lease.get(); });
         if (kept == leases_.end()) return;
         if (!kept->excuse) ++count_;
-        if (lease.remaining(now).count() <= 0)
+        const bool is_lost = lease.remaining(now).count() <= 0;
+        if (is_lost && plan_.has(Fault::Kind::low_rate)) {
+            ++losses_;
+        } else if (is_lost) {
             history_.report_unless(kept->excuse, Property::kept,
                                    "the renewed lock " + lease.grant->token.str().substr(0, 6) + " was lost");
+        }
         leases_.erase(kept);
+    }
+
+    /// Call it when all leases are given up.
+    void check_losses() {
+        if (losses_ <= plan_.losses_allowed) return;
+        history_.report(Property::kept, std::to_string(losses_) + " of " + std::to_string(plan_.lock_count) +
+                                            " renewed locks were lost, but the capacity allows only " +
+                                            std::to_string(plan_.losses_allowed) + " losses");
     }
 
     /// Checks the leases that were held at the end of the outage. A lock that every node has is no longer
@@ -148,6 +160,7 @@ class KeptLocks {
     std::vector<Kept> leases_;
     std::vector<std::string> released_;
     std::size_t count_ = 0;
+    std::size_t losses_ = 0;  ///< if the nodes' rate is low
 };
 
 }  // namespace redlock::sim

@@ -25,11 +25,14 @@ class LargeKeeper {
 
     void start() {
         if (client_.index_ != 0) return client_.start(poll());
-        const std::uint32_t workers = std::max(500 / plan_.lock_width, 1U);
+        // To keep their pace, there must be a worker for each lock that is taken within a round trip.
+        const std::uint32_t workers = std::max((is_paced() ? 2000 : 500) / plan_.lock_width, 1U);
         for (std::uint32_t first = 0; first < workers; ++first) client_.start(hold(first, workers));
     }
 
    private:
+    [[nodiscard]] bool is_paced() const noexcept { return plan_.taken_over.count() > 0; }
+
     [[nodiscard]] auto sleep_until(Instant time) const {
         return client_.engine_.sleep_until(client_.engine_.now() + (time - client_.network_.now()), nullptr);
     }
@@ -48,6 +51,8 @@ class LargeKeeper {
         std::vector<SimLeasePtr> held;
         const LockOptions how{.ttl = plan_.ttl, .wait = std::chrono::seconds{10}};
         for (std::uint32_t lock = first; lock < plan_.lock_count; lock += step) {
+            if (is_paced())
+                co_await sleep_until(Plan::warm_up_at + plan_.taken_over * lock / plan_.lock_count);
             const LockSpecs::Ptr spec = spec_of(lock);
             Result<SimLeasePtr> result = co_await client_.locker_.join_or_acquire(spec, how, nullptr);
             if (client_.is_over_) co_return false;
@@ -76,6 +81,7 @@ class LargeKeeper {
         const Instant work_of_one = 2 * plan_.lock_width * plan_.service_time;
         const auto attempts = std::min<std::int64_t>(200, Plan::restart_pause / 2 / work_of_one);
         for (const Plan::Outage& outage : plan_.outages) {
+            if (outage.kind == Plan::Outage::Kind::low_rate) continue;  // it might rightly get a lost lock
             co_await sleep_until(outage.end);
             for (int i = 0; i < attempts && !client_.is_over_ &&
                             client_.network_.now() < outage.end + Plan::restart_pause;

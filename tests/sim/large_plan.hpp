@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "sim/capacity_plan.hpp"
 #include "sim/plan.hpp"
 #include "sim/random.hpp"
 
@@ -23,6 +24,10 @@ class LargePlanner {
 
     [[nodiscard]] Plan draw() {
         draw_nodes();
+        if (plan_.seed % 4 == 2) {  // uses the seed directly, so that any four schedules have one
+            draw_capacity(plan_);
+            return std::move(plan_);
+        }
         draw_load();
         Instant at =
             Plan::warm_up_at + plan_.time_to_confirm() + random_.between(Instant{0}, Instant{plan_.ttl} / 2);

@@ -20,6 +20,7 @@
 #include "sim/random.hpp"
 #include "sim/timeline.hpp"
 #include "sim/traffic.hpp"
+#include "sim/work_queue.hpp"
 
 namespace redlock::sim {
 
@@ -111,6 +112,7 @@ class Network {
         switch (event.kind) {
             case Event::Kind::to_node: deliver_to_node(event.subject); break;
             case Event::Kind::to_client: return deliver_to_client(event.subject);
+            case Event::Kind::turn: end_turn(event.subject); break;
             case Event::Kind::ghost: execute_ghost(event.subject); break;
             case Event::Kind::echo: return deliver_echo(event.subject);
             default: break;
@@ -134,6 +136,9 @@ class Network {
                 reset(latest(fault.client, fault.node).subscribed);
                 break;
             case Kind::refuse: nodes_[fault.node].refuse(until); break;
+            case Kind::low_rate:
+                work_[fault.node].limit(std::chrono::microseconds{fault.amount}, until);
+                break;
             case Kind::forbid:
                 if (fault.amount == 0) forbid_channels(fault.node, until);
                 if (fault.amount != 0) nodes_[fault.node].forbid_queues(until);
@@ -360,12 +365,29 @@ class Network {
 
     void execute(Connection& connection, ConnectionId id, const Message& request) {
         if (!connection.is_at_node) return post_to_client(id, {Message::Kind::reset});
+        if (work_[connection.node].is_in_use(now_)) return enqueue(connection.node, id, request.bytes);
         execute_all(connection.node, request.bytes, connection.is_client_open ? "" : "late: ", id);
         Link& way = link(connection.client, connection.node);
         if (!std::exchange(way.duplicates_next, false)) return;
         ghosts_.push_back({connection.node, request.bytes});
         queue_.add(now_ + way.random.spread(Instant{10'000}, Instant{plan_.ttl_max}), Event::Kind::ghost,
                    static_cast<std::uint32_t>(ghosts_.size() - 1));
+    }
+
+    void enqueue(std::uint32_t node, ConnectionId id, std::string_view stream) {
+        WorkQueue& work = work_[node];
+        for (std::string_view rest = stream; take_request(rest, words_); stream = rest) {
+            if (work.empty()) queue_.add(work.end_of_turn(now_), Event::Kind::turn, node);
+            work.add({id, std::string{stream.substr(0, stream.size() - rest.size())}});
+        }
+    }
+
+    void end_turn(std::uint32_t node) {
+        WorkQueue& work = work_[node];
+        const auto [id, bytes] = work.take();
+        const Connection& connection = connections_[id];
+        if (connection.is_at_node) execute_all(node, bytes, connection.is_client_open ? "" : "late: ", id);
+        if (!work.empty()) queue_.add(work.end_of_turn(now_), Event::Kind::turn, node);
     }
 
     void execute_all(std::uint32_t node, std::string_view stream, std::string_view how, ConnectionId id) {
@@ -434,6 +456,7 @@ class Network {
     Timeline& timeline_;
     std::vector<SimNode> nodes_;
     std::array<Instant, Plan::nodes_max> busy_until_{};
+    std::vector<WorkQueue> work_ = std::vector<WorkQueue>(plan_.node_count);
     Links links_;
     std::vector<Latest> latest_ = std::vector<Latest>(std::size_t{Plan::clients_max} * Plan::nodes_max);
     std::deque<Connection> connections_;

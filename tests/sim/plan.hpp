@@ -66,11 +66,14 @@ struct Fault {
         throttle,  ///< for a while, a client pauses again and again for `amount` microseconds
         // Only schedules in which locks must be kept have the remaining kinds.
         slow_disk,  ///< for a while, each fsync of a node takes `amount` microseconds; see Disk
+        low_rate,   ///< for a while, a node needs `amount` microseconds for each request; see WorkQueue
     };
-    static constexpr std::size_t kind_count = 35;
-    /// These kinds occur only at Depth::messages, because TCP neither repeats nor drops data.
+    static constexpr std::size_t kind_count = 36;
+    /// These kinds occur only at Depth::messages, because TCP neither repeats nor drops data, and
+    /// large schedules have no other depth.
     [[nodiscard]] static constexpr bool is_of_messages(Kind kind) noexcept {
-        return kind == Kind::duplicate || kind == Kind::notice_lost || kind == Kind::notice_late;
+        return kind == Kind::duplicate || kind == Kind::notice_lost || kind == Kind::notice_late ||
+               kind == Kind::low_rate;
     }
     [[nodiscard]] static constexpr bool is_of_streams(Kind kind) noexcept {
         return kind >= Kind::dead && !is_of_keeping(kind);
@@ -132,7 +135,8 @@ struct Fault {
                                                                     "packets lost",
                                                                     "connections forgotten",
                                                                     "client throttled",
-                                                                    "slow disk"};
+                                                                    "slow disk",
+                                                                    "low rate"};
     return names[static_cast<std::size_t>(kind)];
 }
 
@@ -220,6 +224,7 @@ struct Plan {
         enum class Kind : std::uint8_t {
             usual,
             slow_disks,  ///< of a majority; renewals get through, but calls do not
+            low_rate,    ///< of all nodes
         };
         Instant start;
         Instant end;
@@ -296,6 +301,8 @@ struct Plan {
     std::uint32_t lock_count = 1;        ///< in a large world
     std::uint32_t lock_width = 1;        ///< the resources of each
     Instant service_time{0};             ///< how long a node works on each resource of a request
+    Instant taken_over{0};               ///< the locks are taken evenly over this time; if 0, at once
+    std::uint32_t losses_allowed = 0;    ///< of the locks that must be kept, if the nodes' rate is low
     std::uint32_t failures_allowed = 0;  ///< for a Survivor, like the next two
     bool renews = false;
     bool exits = false;  ///< it leaves the release to the destructors

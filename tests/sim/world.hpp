@@ -118,6 +118,7 @@ class World {
             if (!history_.violation()) kept_.check_repaired(outage, network_.nodes());
         }
         live_with_faults();
+        if (!history_.violation()) kept_.check_losses();
         if (!history_.violation()) settle();
         if (!history_.violation()) check_orphans();
     }
