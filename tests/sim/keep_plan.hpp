@@ -114,12 +114,14 @@ class KeepPlanner {
     /// Rivals that poll without a rest would use up the events in a long outage.
     [[nodiscard]] OutageKind draw_outage_kind() {
         if (is_rolling_ || plan_.poll_pause < plan_.delay) return OutageKind::usual;
-        return unusual_.one_in(16) ? OutageKind::slow_disks : OutageKind::usual;
+        if (unusual_.one_in(16)) return OutageKind::slow_disks;
+        return unusual_.one_in(24) ? OutageKind::closed_node : OutageKind::usual;
     }
 
     /// Adds the faults of an outage, and returns when the last has ended.
     [[nodiscard]] Instant draw_outage(OutageKind kind, Instant at) {
         if (kind == OutageKind::slow_disks) return SlowDiskPlanner{plan_, unusual_}.draw(at);
+        if (kind == OutageKind::closed_node) return fill_one_node(at);
         if (!is_rolling_ && plan_.depth == Depth::streams && random_.one_in(16)) return fill_all_nodes(at);
         Instant end = at;
         const auto count = static_cast<std::uint32_t>(random_.between(1, (plan_.node_count - 1) / 2));
@@ -139,13 +141,16 @@ class KeepPlanner {
 
     /// A full node takes no new lock, but keeps those that it has.
     [[nodiscard]] Instant fill_all_nodes(Instant at) {
-        constexpr std::int64_t out_of_memory = 4;
         const Instant lasts = Instant{plan_.ttl} * 3 / 2;
-        for (std::uint32_t node = 0; node < plan_.node_count; ++node) {
-            plan_.faults.push_back(
-                {.kind = Kind::refuse, .at = at, .lasts = lasts, .node = node, .amount = out_of_memory});
-        }
+        for (std::uint32_t node = 0; node < plan_.node_count; ++node)
+            plan_.fill_node(node, at, lasts, /*is_emptied=*/false);
         return at + lasts;
+    }
+
+    /// It stays full for three renewal periods.
+    [[nodiscard]] Instant fill_one_node(Instant at) {
+        plan_.fill_node(next_node_++ % plan_.node_count, at, plan_.ttl, /*is_emptied=*/unusual_.chance(80));
+        return at + plan_.ttl;
     }
 
     [[nodiscard]] Kind draw_kind() {

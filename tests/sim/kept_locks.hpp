@@ -108,6 +108,15 @@ class KeptLocks {
         }
     }
 
+    /// Returns the leases that have had the time to get their keys onto all nodes.
+    [[nodiscard]] std::vector<SimLeasePtr> settled() const {
+        std::vector<SimLeasePtr> all;
+        for (const Kept& kept : leases_) {
+            if (kept.since + plan_.time_to_spread() < now_) all.push_back(kept.lease);
+        }
+        return all;
+    }
+
     /// Returns how many locks had to be kept.
     [[nodiscard]] std::size_t count() const noexcept { return count_; }
 

@@ -31,12 +31,19 @@ class LargePlanner {
         draw_load();
         Instant at =
             Plan::warm_up_at + plan_.time_to_confirm() + random_.between(Instant{0}, Instant{plan_.ttl} / 2);
-        for (std::uint32_t node = 0; node < 3; ++node) at = draw_outage(at, node);
+        if (has_closed_node()) {
+            static_cast<void>(draw_outage(close_node(at, 0), 1));
+        } else {
+            for (std::uint32_t node = 0; node < 3; ++node) at = draw_outage(at, node);
+        }
         return std::move(plan_);
     }
 
    private:
     using Kind = Fault::Kind;
+
+    /// Each lock may ask such a node again and again, so these schedules have fewer locks and shorter ttls.
+    [[nodiscard]] bool has_closed_node() const noexcept { return plan_.seed % 4 == 0; }
 
     void draw_nodes() {
         plan_.node_count = random_.one_in(4) ? 5 : 3;
@@ -54,14 +61,28 @@ class LargePlanner {
     void draw_load() {
         plan_.kept = random_.one_in(4) ? Plan::Kept::readers : Plan::Kept::writers;
         if (random_.one_in(3)) plan_.lock_width = static_cast<std::uint32_t>(random_.spread(2, 200));
-        plan_.lock_count = static_cast<std::uint32_t>(random_.between(1000, 8000)) / plan_.lock_width;
+        const std::int64_t resources = random_.between(1000, has_closed_node() ? 4000 : 8000);
+        plan_.lock_count = static_cast<std::uint32_t>(resources) / plan_.lock_width;
         const Instant one_pass =
             std::max<Instant>(plan_.lock_count * plan_.lock_width * plan_.service_time,
                               plan_.longest_round_trip() * plan_.lock_count / plan_.options.backlog);
         const auto shortest = std::max(milliseconds{3000}, std::chrono::ceil<milliseconds>(6 * one_pass));
-        plan_.ttl = plan_.ttl_max =
-            random_.one_in(3) ? shortest : random_.spread(shortest, milliseconds{std::chrono::hours{1}});
+        const milliseconds longest = std::chrono::minutes{has_closed_node() ? 1 : 60};
+        plan_.ttl = plan_.ttl_max = random_.one_in(3) ? shortest : random_.spread(shortest, longest);
         if (random_.chance(50)) plan_.options.restart_quarantine = plan_.ttl;
+    }
+
+    /// The node is full or blocked for three renewal periods. Returns when the next outage may begin.
+    [[nodiscard]] Instant close_node(Instant at, std::uint32_t node) {
+        if (Random{plan_.seed, 8300}.chance(50)) {
+            plan_.fill_node(node, at, plan_.ttl, /*is_emptied=*/true);
+        } else {
+            plan_.faults.push_back({.kind = Kind::stale_keys, .at = at, .lasts = plan_.ttl, .node = node});
+        }
+        const Instant end = at + plan_.ttl;
+        const Instant next = end + plan_.ttl + plan_.time_to_confirm();
+        plan_.outages.push_back({at, end, next, Plan::Outage::Kind::closed_node});
+        return next + Instant{1};
     }
 
     /// Returns when the next outage may begin.

@@ -135,7 +135,10 @@ class Network {
                 if (fault.amount != 0) return reset_subscriber_at_client(fault.client, fault.node);
                 reset(latest(fault.client, fault.node).subscribed);
                 break;
-            case Kind::refuse: nodes_[fault.node].refuse(until); break;
+            case Kind::refuse:
+                fault.is_full_node() ? nodes_[fault.node].fill(until) : nodes_[fault.node].refuse(until);
+                break;
+            case Kind::stale_keys: nodes_[fault.node].take_stale_keys(fault.lasts); break;
             case Kind::low_rate:
                 work_[fault.node].limit(std::chrono::microseconds{fault.amount}, until);
                 break;

@@ -44,6 +44,11 @@ namespace redlock::sim {
     return key.ends_with("redlock-since") || key.ends_with("redlock-lists");
 }
 
+[[nodiscard]] inline bool needs_memory(ModelRedis::Words words) noexcept;
+
+inline constexpr std::string_view out_of_memory_error =
+    "OOM command not allowed when used memory > 'maxmemory'.";
+
 class SimNode {
    public:
     SimNode(std::uint32_t index, Pace pace, const Instant& now, NativeDelete native = {})
@@ -96,6 +101,7 @@ class SimNode {
             if (!refusal.is_of_writes) return ModelReply::error(std::string{refusal.text});
             write_refusal = refusal.text;
         }
+        if (*now_ < full_until_ && needs_memory(words)) write_refusal = out_of_memory_error;
         if (is_replica()) write_refusal = read_only;
         if (disk_.is_slow(*now_) && write_refusal.empty() && would_write(words)) disk_.on_write(*now_);
         redis_.store().set_time(wall_us());
@@ -103,8 +109,12 @@ class SimNode {
         ModelReply reply = redis_.execute(words, wall_us(), write_refusal);
         if (is_native_delete(words[0]) && reply.integer == 1) ++native_deletes_;
         if (const std::string_view fault = counters.finish(); counter_fault_.empty()) counter_fault_ = fault;
+        if (on_answered && reply.kind != ModelReply::Kind::error) on_answered(words);
         return reply;
     }
+    /// If set, it sees each request that has run without an error.
+    std::function<void(ModelRedis::Words)> on_answered;
+
     /// Returns the first thing that a request did wrong to a counter, or nothing.
     [[nodiscard]] std::string_view counter_fault() const noexcept { return counter_fault_; }
     /// Returns false if subscribing is not permitted.
@@ -164,10 +174,25 @@ class SimNode {
 
     void hang(Instant until) noexcept { hung_until_ = std::max(hung_until_, until); }
     void refuse(Instant until) noexcept { refuses_until_ = std::max(refuses_until_, until); }
+    void fill(Instant until) noexcept { full_until_ = std::max(full_until_, until); }
     void demote(Instant until) noexcept { replica_until_ = std::max(replica_until_, until); }
     void forbid_channels(Instant until) noexcept { no_channels_until_ = std::max(no_channels_until_, until); }
     void forbid_queues(Instant until) noexcept { no_queues_until_ = std::max(no_queues_until_, until); }
     void set_clock_by(std::chrono::microseconds amount) noexcept { time_.set_by += amount; }
+
+    /// Replaces its locks with those of a holder that is gone, as an old snapshot would.
+    void take_stale_keys(Instant lasts) {
+        ModelStore& store = redis_.store();
+        const ModelStore::Entries before = redis_.entries_at(wall_us());
+        const std::int64_t expires_ms = store.now_ms() + std::chrono::ceil<milliseconds>(lasts).count();
+        const std::string token(40, 'd');
+        for (const auto& [key, entry] : before) {
+            if (is_meta_key(key)) continue;
+            store.erase(key);
+            if (ModelStore::is_string(entry) && !ModelStore::is_counter(entry))
+                store.put(key, token, expires_ms);
+        }
+    }
 
     /// Crashes may overlap. The node comes back when the last one ends.
     void go_down() noexcept {
@@ -243,6 +268,7 @@ class SimNode {
     std::int64_t started_us_ = 0;
     Instant hung_until_{0};
     Instant refuses_until_{0};
+    Instant full_until_{0};
     Instant no_channels_until_{0};
     Instant no_queues_until_{0};
     Instant replica_until_{0};

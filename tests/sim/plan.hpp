@@ -65,15 +65,16 @@ struct Fault {
         forget,  ///< a middlebox forgets the connections on a set of links; if `amount` is 1, it resets them
         throttle,  ///< for a while, a client pauses again and again for `amount` microseconds
         // Only schedules in which locks must be kept have the remaining kinds.
-        slow_disk,  ///< for a while, each fsync of a node takes `amount` microseconds; see Disk
-        low_rate,   ///< for a while, a node needs `amount` microseconds for each request; see WorkQueue
+        slow_disk,   ///< for a while, each fsync of a node takes `amount` microseconds; see Disk
+        low_rate,    ///< for a while, a node needs `amount` microseconds for each request; see WorkQueue
+        stale_keys,  ///< a node has a dead holder's keys in place of its locks, and they last a while
     };
-    static constexpr std::size_t kind_count = 36;
+    static constexpr std::size_t kind_count = 37;
     /// These kinds occur only at Depth::messages, because TCP neither repeats nor drops data, and
     /// large schedules have no other depth.
     [[nodiscard]] static constexpr bool is_of_messages(Kind kind) noexcept {
         return kind == Kind::duplicate || kind == Kind::notice_lost || kind == Kind::notice_late ||
-               kind == Kind::low_rate;
+               kind == Kind::low_rate || kind == Kind::stale_keys;
     }
     [[nodiscard]] static constexpr bool is_of_streams(Kind kind) noexcept {
         return kind >= Kind::dead && !is_of_keeping(kind);
@@ -91,6 +92,13 @@ struct Fault {
     [[nodiscard]] bool is_restart() const noexcept {
         return kind == Kind::crash_keep || kind == Kind::crash_lose;
     }
+
+    /// The variant of `refuse` in which the node is full, and refuses only what needs memory.
+    static constexpr std::int64_t out_of_memory = 4;
+    [[nodiscard]] bool is_full_node() const noexcept {
+        return kind == Kind::refuse && amount == out_of_memory;
+    }
+    [[nodiscard]] bool closes_node() const noexcept { return is_full_node() || kind == Kind::stale_keys; }
 
     /// A variant of crash_lose that ends no connection, like FLUSHALL or a restart behind a proxy.
     [[nodiscard]] bool is_flush() const noexcept { return kind == Kind::crash_lose && amount == -1; }
@@ -136,7 +144,8 @@ struct Fault {
                                                                     "connections forgotten",
                                                                     "client throttled",
                                                                     "slow disk",
-                                                                    "low rate"};
+                                                                    "low rate",
+                                                                    "a dead holder's keys"};
     return names[static_cast<std::size_t>(kind)];
 }
 
@@ -223,8 +232,9 @@ struct Plan {
     struct Outage {
         enum class Kind : std::uint8_t {
             usual,
-            slow_disks,  ///< of a majority; renewals get through, but calls do not
-            low_rate,    ///< of all nodes
+            slow_disks,   ///< of a majority; renewals get through, but calls do not
+            low_rate,     ///< of all nodes
+            closed_node,  ///< one node is full or blocked throughout, and so takes no keys
         };
         Instant start;
         Instant end;
@@ -383,6 +393,19 @@ struct Plan {
         };
         return std::ranges::none_of(wall_skew_us, is_off) && std::ranges::none_of(client_ppm, is_off) &&
                std::ranges::none_of(faults, sets_clock);
+    }
+
+    /// Makes a node full. If it `is_emptied` first, holders cannot put their keys back.
+    void fill_node(std::uint32_t node, Instant at, Instant lasts, bool is_emptied) {
+        if (is_emptied) {
+            faults.push_back({.kind = Fault::Kind::crash_lose, .at = at, .node = node});
+            faults.back().flush_in_place();
+        }
+        faults.push_back({.kind = Fault::Kind::refuse,
+                          .at = at,
+                          .lasts = lasts,
+                          .node = node,
+                          .amount = Fault::out_of_memory});
     }
 
     [[nodiscard]] Instant faults_end() const {

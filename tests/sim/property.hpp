@@ -30,6 +30,7 @@ enum class Property : std::uint8_t {
     few_permits,      ///< no more permits are held than exist
     kept,             ///< a renewed lock outlasts the faults of one minority after another
     repaired,         ///< before the next such fault, every node has its key
+    quiet_repairs,    ///< a node that takes no keys costs the others at most one more request per lock
     granted,          ///< what is free stays idle for only a few round trips while a call waits for it
     true_reason,      ///< no call blames healthy nodes
     whole_wait,       ///< a call gives up only near the end of its wait
@@ -61,6 +62,7 @@ enum class Property : std::uint8_t {
         case Property::few_permits: return "few_permits";
         case Property::kept: return "kept";
         case Property::repaired: return "repaired";
+        case Property::quiet_repairs: return "quiet_repairs";
         case Property::granted: return "granted";
         case Property::true_reason: return "true_reason";
         case Property::whole_wait: return "whole_wait";

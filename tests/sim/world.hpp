@@ -24,6 +24,7 @@
 #include "sim/large_keeper.hpp"
 #include "sim/outcome.hpp"
 #include "sim/plan.hpp"
+#include "sim/quiet_repairs.hpp"
 #include "sim/race.hpp"
 #include "sim/relay.hpp"
 #include "sim/survivor.hpp"
@@ -112,15 +113,29 @@ class World {
         }
         for (std::uint32_t c = 0; c < clients_.size(); ++c) step(c);
         for (const Plan::Outage& outage : plan_.outages) {
-            const Instant until = outage.repaired_by;
-            while (!queue_.empty() && queue_.next().at <= until && !history_.violation()) happen();
-            now_ = until;
+            if (outage.kind == Plan::Outage::Kind::closed_node) check_quiet_repairs(outage);
+            live_until(outage.repaired_by);
             if (!history_.violation()) kept_.check_repaired(outage, network_.nodes());
         }
         live_with_faults();
         if (!history_.violation()) kept_.check_losses();
         if (!history_.violation()) settle();
         if (!history_.violation()) check_orphans();
+    }
+
+    void live_until(Instant until) {
+        while (!queue_.empty() && queue_.next().at <= until && !history_.violation()) happen();
+        now_ = until;
+    }
+
+    void check_quiet_repairs(const Plan::Outage& outage) {
+        const auto fault = std::ranges::find_if(
+            plan_.faults, [&](const Fault& each) { return each.at == outage.start && each.closes_node(); });
+        if (fault == plan_.faults.end()) return;  // the shrinker has removed it
+        live_until(outage.start - Instant{1});
+        quiet_repairs_.begin(fault->node, kept_.settled());
+        live_until(outage.end - Instant{1});
+        quiet_repairs_.end();
     }
 
     void grant() {
@@ -499,6 +514,7 @@ class World {
     History history_;
     HandOvers handovers_;
     KeptLocks kept_{plan_, now_, history_};
+    QuietRepairs quiet_repairs_{plan_, now_, history_, network_.nodes()};
     std::deque<Keeper<Client>> keepers_;
     std::deque<LargeKeeper<Client>> large_keepers_;
     Grants grants_{plan_, history_};

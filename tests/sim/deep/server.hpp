@@ -161,9 +161,7 @@ class Server {
         if (is_old) return "READONLY You can't write against a read only replica.";
         if (is_refusing(Refusal::no_replicas)) return "NOREPLICAS Not enough good replicas to write.";
         if (is_refusing(Refusal::misconfigured)) return "MISCONF Errors writing to the AOF file";
-        if (is_refusing(Refusal::out_of_memory) && needs_memory(words)) {
-            return "OOM command not allowed when used memory > 'maxmemory'.";
-        }
+        if (is_refusing(Refusal::out_of_memory) && needs_memory(words)) return out_of_memory_error;
         return {};
     }
 
