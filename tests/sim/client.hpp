@@ -197,6 +197,8 @@ class SimClient final {
     friend class FairCaller;
     template <class Client>
     friend class Survivor;
+    template <class Client>
+    friend class Shortener;
 
     /// As long as a call blocks its thread.
     class Blocked {

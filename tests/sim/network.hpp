@@ -415,8 +415,7 @@ class Network {
     }
 
     [[nodiscard]] Blame blame_for(ConnectionId id) {
-        if (id == no_connection)
-            return {Excuse::repeated_request, given(words_.back() == "exactly", Excuse::late_shortening)};
+        if (id == no_connection) return {Excuse::repeated_request, excuse_for_cut(words_, plan_)};
         const Connection& connection = connections_[id];
         ConnectionId& served = latest(connection.client, connection.node).served;
         served = std::max(served, id);

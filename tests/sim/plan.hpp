@@ -260,6 +260,15 @@ struct Plan {
 
         [[nodiscard]] bool is_open() const noexcept { return period.count() > 0; }
     };
+    /// An extension that shortens the lock of client 0.
+    struct Shortening {
+        /// The rival's attempt comes this long before `raises_at`.
+        static constexpr milliseconds rivals_lead{50};
+
+        Instant at{0};
+        milliseconds ttl{0};
+        std::optional<Instant> raises_at{};  ///< if set, an earlier extension then leads to a raise
+    };
     /// What client 0 does if its call is not served soon.
     enum class Visitor : std::uint8_t { waits, gives_up, freezes };
     /// What the workers ask for if locks must be kept.
@@ -300,9 +309,10 @@ struct Plan {
     std::uint32_t race_readers = 0;  ///< this many of its clients only read
     std::array<Instant, std::size_t{clients_max} * nodes_max> distances{};  ///< per link; added to `delay`
     std::array<NativeDelete, nodes_max> native_deletes{};
-    std::vector<Call> calls;      ///< if there are any, free locks must be granted
-    std::vector<Outage> outages;  ///< if there are any, but no calls, renewed locks must be kept
-    std::vector<Loop> loops;      ///< if there are any, they must not starve the only call
+    std::vector<Call> calls;               ///< if there are any, free locks must be granted
+    std::vector<Outage> outages;           ///< if there are any, but no calls, renewed locks must be kept
+    std::vector<Loop> loops;               ///< if there are any, they must not starve the only call
+    std::optional<Shortening> shortening;  ///< if set, it reaches the nodes late
     Visitor visitor = Visitor::waits;
     Kept kept = Kept::writers;
     Instant poll_pause{0};               ///< the longest pause of a rival between two calls

@@ -26,6 +26,7 @@
 #include "sim/network_plan.hpp"
 #include "sim/plan.hpp"
 #include "sim/race.hpp"
+#include "sim/shortening_plan.hpp"
 #include "sim/transport.hpp"
 #include "sim/world.hpp"
 
@@ -47,6 +48,14 @@ Outcome run_world(const Plan& plan, bool with_timeline) {
                                         : World<MessageFloor>{plan, with_timeline}.run();
 }
 
+/// Runs a further world of a schedule. Its outcome takes over if it has more to tell.
+void go_on(Outcome& outcome, const Plan& plan, bool with_timeline) {
+    Outcome next = run_world(plan, with_timeline);
+    outcome.lasted += next.lasted;
+    if (next.violation || next.excuses.contains(Excuse::far_contender)) std::swap(outcome, next);
+    outcome.excuses.merge(next.excuses);
+}
+
 }  // namespace
 
 Plan plan_of(const Schedule& schedule) {
@@ -65,13 +74,9 @@ Outcome run(const Plan& plan, bool with_timeline) {
 #endif
     marks.clear();
     Outcome outcome = run_world(plan, with_timeline);
-    if (!outcome.violation && plan.ends_with_race) {
-        Outcome race = run_world(race_after(plan), with_timeline);
-        outcome.lasted += race.lasted;
-        const bool tells_more = race.violation || race.excuses.contains(Excuse::far_contender);
-        if (tells_more) std::swap(outcome, race);
-        outcome.excuses.merge(race.excuses);
-    }
+    if (!outcome.violation && plan.ends_with_race) go_on(outcome, race_after(plan), with_timeline);
+    if (!outcome.violation && ShorteningPlanner::follows(plan))
+        go_on(outcome, ShorteningPlanner{plan}.draw(), with_timeline);
     outcome.marks = marks;
     return outcome;
 }

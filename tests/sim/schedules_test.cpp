@@ -254,6 +254,7 @@ std::optional<Violation> violation_beside(Fault::Kind kind, std::uint64_t seed, 
     plan.operation_count = 30;
     plan.is_hot = plan.holds_to_the_end = plan.hands_over = plan.hides_run_ids = plan.ends_with_race = false;
     if (kind == Fault::Kind::crash_undo) plan.options.restart_quarantine = plan.ttl_max;
+    if (kind == Fault::Kind::duplicate) plan.options.fencing = false;  // only then can a request cut a lease
     plan.faults.clear();
     for (std::uint32_t i = 1; i <= (kind == Fault::Kind::duplicate ? 2000 : 1); ++i)
         plan.faults.push_back(

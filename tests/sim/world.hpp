@@ -27,6 +27,7 @@
 #include "sim/quiet_repairs.hpp"
 #include "sim/race.hpp"
 #include "sim/relay.hpp"
+#include "sim/shortener.hpp"
 #include "sim/survivor.hpp"
 #include "sim/timeline.hpp"
 #include "sim/visit.hpp"
@@ -75,6 +76,7 @@ class World {
 
     void live() {
         if (plan_.race_at) return race();
+        if (plan_.shortening) return shorten(*plan_.shortening);
         if constexpr (requires(typename Floor::Transport & deep) { deep.block_with(nullptr); }) {
             if (plan_.family == Family::network) return survive();
         }
@@ -162,6 +164,14 @@ class World {
             now_ = has_event ? queue_.next().at : until;
             if (has_event) network_.happen(queue_.take());
         });
+    }
+
+    void shorten(const Plan::Shortening& shortening) {
+        plan_faults();
+        for (Client& client : clients_) shorteners_.emplace_back(client, shortening).start();
+        live_with_faults();
+        if (!history_.violation()) settle();
+        if (!history_.violation()) check_orphans();
     }
 
     void race() {
@@ -522,6 +532,7 @@ class World {
     std::optional<Visit> visit_;
     std::deque<FairCaller<Client>> fair_callers_;
     std::optional<Survivor<Client>> survivor_;
+    std::deque<Shortener<Client>> shorteners_;
     std::deque<Client> clients_;
     Outcome outcome_;
 };
