@@ -53,7 +53,9 @@ redlock_test_parts(redlock_scripted_world unit/scripted_world.cpp unit/scripted_
 target_compile_options(redlock_scripted_world PRIVATE -O0)
 redlock_test_parts(redlock_simulation sim/run.cpp sim/deep/run.cpp)
 
-# Servers load this through LD_PRELOAD. It must not need a sanitizer's runtime, so it links nothing of ours.
+# Servers load these through LD_PRELOAD. They must not need a sanitizer's runtime, so they link nothing of ours.
+add_library(redlock_disk_shim SHARED support/disk_shim.cpp)
+target_compile_features(redlock_disk_shim PRIVATE cxx_std_20)
 add_library(redlock_clock_shim SHARED shims/clock_shim.cpp)
 target_compile_features(redlock_clock_shim PRIVATE cxx_std_20)
 target_compile_options(redlock_clock_shim PRIVATE -fno-exceptions -fno-rtti)
@@ -220,7 +222,7 @@ if(NOT REDLOCK_SANITIZE) # sanitizers replace operator new themselves
 endif()
 
 if(TARGET redlock_integration_tests)
-  add_dependencies(redlock_integration_tests redlock_clock_shim)
+  add_dependencies(redlock_integration_tests redlock_clock_shim redlock_disk_shim)
   redlock_use_libpq(redlock_integration_tests) # for the tests of fencing in PostgreSQL
 endif()
 

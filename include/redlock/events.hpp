@@ -81,7 +81,8 @@ struct NotAcquiredEvent : ResourceEvent {
     std::chrono::microseconds took{0};
 };
 
-/// An extension finished, from extend() or from renewal.
+/// An extension finished, from extend() or from renewal. A renewal also fails each time that it has waited
+/// for the nodes in vain, and may then still succeed.
 struct ExtendedEvent : ResourceEvent {
     std::optional<errc> failure{};  ///< empty on success
     bool is_renewal = false;
@@ -96,8 +97,8 @@ struct SharedEvent : ResourceEvent {
     std::uint64_t fencing_token = 0;  ///< the first resource's new one; 0 if fencing is off
 };
 
-/// Renewals have failed for so long that less than a third of the validity is left. Not repeated until a
-/// renewal has succeeded.
+/// A renewal has failed or waited for so long that less than a third of the validity is left. Not repeated
+/// until a renewal has succeeded.
 struct RenewalLateEvent : ResourceEvent {
     std::chrono::microseconds remaining{0};
 };

@@ -148,8 +148,7 @@ struct Options {
     /// - A replica is detected only by its READONLY error.
     /// - `restart_quarantine` must be 0.
     /// - A lost connection is not killed on the server. If it delivers a request after the release, an
-    ///   unowned key may remain until its ttl expires. If it delivers an old extend() that shortens the lock,
-    ///   that can undo a later extension, and two clients may hold the lock. So never shorten a lock.
+    ///   unowned key may remain until its ttl expires.
     bool ask_nodes = true;
     /// TLS settings, from openssl_tls() in <redlock/tls.hpp>. Required for nodes whose scheme starts with
     /// rediss, and ignored for all others.
@@ -192,6 +191,8 @@ struct Options {
     ///   a quorum has answered too late for a call, the time that it took counts as the round trip, until no
     ///   call has needed the longer patience for an hour.
     /// - Otherwise `node_timeout`.
+    ///
+    /// A renewal that has used up its patience is reported as failed, but a later yes still counts.
     std::optional<std::chrono::milliseconds> quorum_timeout{};
 
     /// A *will* is a local file that lists this Redlock's locks, so that they can be released as soon as the

@@ -87,7 +87,8 @@ class Bytes {
     constexpr std::size_t faults_max = 32;
     while (!bytes.empty() && plan.faults.size() < faults_max) {
         Fault fault;
-        fault.kind = static_cast<Fault::Kind>(bytes.below(Fault::kind_count));
+        constexpr auto kinds = static_cast<std::uint32_t>(Fault::Kind::slow_disk);  // see is_of_keeping()
+        fault.kind = static_cast<Fault::Kind>(bytes.below(kinds));
         const Instant unit = Instant{plan.ttl} / 16384;
         fault.at = unit * static_cast<std::int64_t>(bytes.number(2));  // at most four ttls
         fault.lasts = unit * static_cast<std::int64_t>(1 + bytes.number(2));

@@ -140,6 +140,24 @@ TEST_F(WillOnDisk, R62_the_file_follows_a_lock_and_a_hand_over_at_once_and_a_rel
     EXPECT_EQ(outcome_of(execute_wills(locks_, disk_.path())), "1");
 }
 
+// That extension raises the counters, and a will with the old ceiling would leave the lock alone.
+TEST_F(WillOnDisk, R62_the_file_follows_the_first_extension_after_a_shortening_at_once) {
+    Lock lock = covered_->try_lock("name", beyond_the_test).value();
+    const auto content = [&] {
+        const auto file = *std::find_if(std::filesystem::directory_iterator{disk_.path()}, {},
+                                        [](const auto& entry) { return entry.is_regular_file(); });
+        std::string start(4096, '\0');
+        std::ifstream{file.path()}.read(start.data(), std::ssize(start));
+        return start;
+    };
+    for (int i = 0; i < 10; ++i) {
+        ASSERT_TRUE(lock.extend(beyond_the_test / 2));
+        const std::string before = content();
+        ASSERT_TRUE(lock.extend(beyond_the_test));
+        ASSERT_NE(content(), before);
+    }
+}
+
 const Story reuses_descriptors{
     "reuses_descriptors", [](Life& life) {
         Redlock locks{life.nodes, life.options()};

@@ -4,7 +4,7 @@
 
 add_library(redlock_mutant_support STATIC EXCLUDE_FROM_ALL $<TARGET_OBJECTS:redlock_test_support>
                                                            $<TARGET_OBJECTS:redlock_test_places>)
-add_dependencies(redlock_mutant_support redlock_clock_shim)
+add_dependencies(redlock_mutant_support redlock_clock_shim redlock_disk_shim)
 add_library(redlock_mutant_simulations STATIC EXCLUDE_FROM_ALL $<TARGET_OBJECTS:redlock_simulation>)
 
 if(REDLOCK_MUTANTS)

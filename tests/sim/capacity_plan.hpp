@@ -34,6 +34,12 @@ inline void draw_capacity(Plan& plan) {
     plan.losses_allowed = is_overload ? plan.lock_count - static_cast<std::uint32_t>((3 * capacity + 3) / 4)
                                       : plan.lock_count / 200;
 
+    // The renewals of one round trip are under way before the client can know. They wait at the nodes, which
+    // uses up their validity.
+    if (is_overload)
+        plan.losses_allowed +=
+            static_cast<std::uint32_t>(plan.lock_count * plan.longest_round_trip() / plan.taken_over);
+
     const Instant all_taken = Plan::warm_up_at + plan.taken_over + plan.time_to_confirm();
     const Instant at = all_taken + random.between(Instant{0}, plan.taken_over);
     const Instant lasts = random.between(2 * Instant{plan.ttl}, 4 * Instant{plan.ttl});

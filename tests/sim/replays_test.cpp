@@ -3,8 +3,11 @@
 // test asserts that its REDLOCK_MARK is still reached, or its excuse still used.
 #include <gtest/gtest.h>
 
+#include <chrono>
+#include <cstdint>
 #include <string_view>
 
+#include "sim/race.hpp"
 #include "sim/run.hpp"
 #include "sim/story.hpp"
 
@@ -29,6 +32,18 @@ void replay(const Schedule& schedule, Excuse excuse) {
         << "this seed does not get into its situation any more. A long run of "
            "redlock_simulator with its family prints the first that uses "
         << to_string(excuse);
+}
+
+// For an excuse that random schedules need too rarely: runs a plan that invites it, with one seed after
+// another.
+void replay_with_any_seed(Plan plan, Excuse excuse) {
+    for (plan.seed = 1; plan.seed < 5000; ++plan.seed) {
+        const Outcome outcome = run(plan);
+        if (!outcome.excuses.contains(excuse)) continue;
+        EXPECT_FALSE(outcome.violation) << "seed " << plan.seed;
+        return;
+    }
+    FAIL() << "no seed uses " << to_string(excuse);
 }
 
 TEST(Replay, R44_a_node_that_flaps_does_not_fill_the_backlog_of_one_that_hangs) {
@@ -76,9 +91,15 @@ TEST(Replay, R53_repairs_go_at_the_pace_of_the_node_that_gets_the_keys) {
     replay({Family::large, 1'656'521'778'287}, "quorum_outruns_restores");
 }
 
-// A node's clock jumps by a ttl, 5 ms after a bare quorum has granted a lock. No repair is that quick.
+// A node's clock jumps by two ttls, just after a bare quorum has granted a lock. No repair is that quick.
 TEST(Replay, only_fencing_protects_a_new_lock_that_a_bare_quorum_forgets) {
-    replay({Family::keeping, 3'551'097'918'775}, Excuse::new_lock_forgotten);
+    Plan plan = plan_of({Family::keeping, 3'551'097'918'775});
+    constexpr milliseconds at{16};
+    const std::int64_t two_ttls_us = 2 * plan.ttl / std::chrono::microseconds{1};
+    plan.crowd = 0;
+    plan.faults = {{.kind = Fault::Kind::clock_forward, .at = at, .node = 1, .amount = two_ttls_us}};
+    plan.outages = {{at, 3 * plan.ttl, 4 * plan.ttl}};
+    replay_with_any_seed(plan, Excuse::new_lock_forgotten);
 }
 
 // Of four nodes, one restarts empty and another is briefly a replica. Both quarantines outlast their faults.
@@ -137,7 +158,7 @@ TEST(Replay, R55_far_nodes_do_not_seem_silent_to_an_early_waiter) {
 
 // One client is ten times as far from a node as the others, and there is no node to spare.
 TEST(Replay, a_race_may_stay_undecided_if_the_patience_is_too_short_for_the_farthest_contender) {
-    replay({Family::granting, 13'689'860}, Excuse::far_contender);
+    replay_with_any_seed(race_after(plan_of({Family::granting, 13'689'860})), Excuse::far_contender);
 }
 
 }  // namespace

@@ -16,9 +16,3 @@ target_link_libraries(
 target_compile_options(redlock_test_support PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)
 set_target_properties(redlock_test_support PROPERTIES CXX_EXTENSIONS OFF)
 redlock_unity(redlock_test_support)
-
-# Servers load this through LD_PRELOAD, so it links nothing of ours. places.cpp expects it beside the clock shim.
-add_library(redlock_disk_shim SHARED disk_shim.cpp)
-target_compile_features(redlock_disk_shim PRIVATE cxx_std_20)
-set_target_properties(redlock_disk_shim PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
-add_dependencies(redlock_test_support redlock_disk_shim)

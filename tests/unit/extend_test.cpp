@@ -7,6 +7,7 @@
 
 #include "redlock/detail/protocol/quorum.hpp"
 #include "support/eventually.hpp"
+#include "unit/hand_driven.hpp"
 #include "unit/scripted_world.hpp"
 
 namespace redlock::test {
@@ -230,25 +231,20 @@ TEST(Extend, R13_after_unlock_nothing_extends) {
 
 TEST(Extend, R13_a_renewal_in_progress_when_unlock_begins_leaves_nothing_behind) {
     World world{3};
-    world.all_move_time = true;
-    auto locks = connected_to(world);
-    auto lock = locks.lock("name", {.ttl = 10s, .renew = true});
-    ASSERT_TRUE(lock);
-    ASSERT_TRUE(lock->extend(10s));  // so that the nodes know the script
-    world.let_arrive();
-    static_cast<void>(lock->nodes());
-    world.forget_handed();
+    HandDriven client{world};
+    const auto lease = client.lock("name", {.ttl = 10s});
+    lease->renewal = {10s, lease->acquired_at + 1h};
+    client.keep(lease);
     for (std::size_t i = 0; i < 3; ++i) world.hang(i);
-    world.clock.advance(5s);  // renewal is due after a third of the remaining time
-    ASSERT_TRUE(eventually(10s, [&] { return world.handed("extend").size() >= 3; }));
-    EXPECT_FALSE(lock->unlock());
+    client.pass(3500ms);
+    ASSERT_EQ(world.handed("extend").size(), 3U);
+    const auto unlock = client.start_unlock(lease);
+    client.pass(100ms);
+    EXPECT_FALSE(unlock->task.take());
     for (std::size_t i = 0; i < 3; ++i) world.resume(i);
-    world.let_arrive();
-    EXPECT_EQ(world.count_holding("name"), 0U);
-    const std::size_t extended = world.handed("extend").size();
-    world.clock.advance(30s);
-    EXPECT_TRUE(locks.try_lock("other", 10s));
-    EXPECT_EQ(world.handed("extend").size(), extended);
+    client.pass(5s);
+    EXPECT_EQ(world.handed("extend").size(), 3U);
+    EXPECT_TRUE(world.handed("restore").empty());
     EXPECT_EQ(world.count_holding("name"), 0U);
 }
 

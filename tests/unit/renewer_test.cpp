@@ -80,8 +80,8 @@ Nanoseconds time_between_renewals(std::chrono::milliseconds ttl, Nanoseconds lat
 
 TEST(Renewer, R14_a_lease_that_is_almost_due_is_renewed_with_one_that_is_due) {
     EXPECT_EQ(time_between_renewals(30s, 5ms), 0ns);
-    EXPECT_GT(time_between_renewals(30s, 15ms), 10ms) << "at most 10 ms early";
-    EXPECT_GT(time_between_renewals(600ms, 5ms), 2ms) << "at most a 512th of the validity early";
+    EXPECT_GT(time_between_renewals(30s, 25ms), 20ms) << "at most 20 ms early";
+    EXPECT_GT(time_between_renewals(600ms, 5ms), 2ms) << "at most a 128th of the validity early";
     EXPECT_GT(time_between_renewals(30s, 5ms, 16), 2ms) << "a batch fills at most a 16th of the backlog";
 }
 

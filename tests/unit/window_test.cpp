@@ -29,19 +29,20 @@ struct WindowOfWork : testing::Test {
 
     // Returns how many tasks are in progress then.
     std::size_t admit() {
-        while (const auto ticket = window.next()) admitted.push_back(ticket);
+        while (const auto ticket = window.next(now)) admitted.push_back(ticket);
         return admitted.size();
     }
 
     std::size_t after_round_trip(bool has_queued = false) {
         for (const auto& ticket : admitted) {
-            window.adapt(*ticket, has_queued);
+            window.adapt(*ticket, {.is_slow = has_queued});
             window.leave(*ticket);
         }
         admitted.clear();
         return admit();
     }
 
+    detail::TimePoint now{};
     detail::AdmissionWindow window{detail::BacklogShares{4096}};
     std::vector<detail::Ref<detail::Ticket>> admitted;
 };

@@ -226,7 +226,11 @@ class ClientImpl final : public ClientInterface {
 
     [[nodiscard]] Result<void> extend(const LeasePtr& lease, std::chrono::milliseconds ttl) override {
         if (auto bad = check_extension(ttl)) return *std::move(bad);
-        return engine_.run(client_.extend(lease, ttl, nullptr));
+        const std::int64_t ceiling = lease->grant->ceiling.confirmed();
+        Result<void> result = engine_.run(client_.extend(lease, ttl, nullptr));
+        // After a shortening, it has raised the ceiling. The will frees the lock only if it has that number.
+        if (lease->grant->ceiling.confirmed() != ceiling) client_.save_will(*lease);
+        return result;
     }
 
     [[nodiscard]] Result<void> share(const LeasePtr& lease) override {

@@ -69,7 +69,7 @@ class Survey {
                 // A hung node must not use up the time of the others.
                 const RoundPtr end_of_batch = answers_.back();
                 const TimePoint batch_until = scheduler_.now() + scheduler_.deadlines().round_time();
-                if (!is_no_later(until_, batch_until)) end_of_batch->deadline = batch_until;
+                if (!is_no_later(until_, batch_until)) end_of_batch->limit = batch_until;
                 co_await scheduler_.verdict_of(end_of_batch, nullptr);
                 note_absent(end_of_batch);
             } else {

@@ -125,7 +125,8 @@ class Locker : public EngineEvents, public LeaseEvents, public RenewerEvents {
     void on_lease_confirmed(const LeasePtr& lease) noexcept final;
     void on_login(std::size_t node) final;
     void on_watch_due(TimePoint time) final;
-    void on_repair_due(const LeasePtr& lease) final;
+    void on_check_due(const LeasePtr& lease) final;
+    void on_repairs_due() final;
     void on_extension_missed(Grant& grant) noexcept final { repairer_.on_extension_missed(grant); }
 
     void on_revoked(const LockSpec& spec, const Grant& grant) noexcept final {
@@ -276,9 +277,15 @@ void Locker<L>::on_watch_due(TimePoint time) try {
 }
 
 template <class L>
-void Locker<L>::on_repair_due(const LeasePtr& lease) try {
+void Locker<L>::on_check_due(const LeasePtr& lease) try {
     engine_.start_background_task(repairer_.start_after_io(lease));
 } catch (const std::bad_alloc&) {  // the next renewal starts a repair
+}
+
+template <class L>
+void Locker<L>::on_repairs_due() try {
+    engine_.start_background_task(repairer_.pace().run_due());
+} catch (const std::bad_alloc&) {  // the next renewal plans them again
 }
 
 #ifdef REDLOCK_COMPILED

@@ -188,6 +188,16 @@ class Scheduler : protected TransportEvents, private NodesEvents {
         timers_.update(suspended);
     }
 
+    /// Lets a reopened round time out now, so that its coroutine looks at it again.
+    void wake(Round& round) {
+        REDLOCK_ASSERT(is_driver() && round.is_reopened());
+        round.end_by(now());
+        timers_.update(round);
+    }
+
+    /// Returns true if every wait times out at once, so that no task may wait in a loop.
+    [[nodiscard]] bool is_ending() const noexcept { return is_ending_; }
+
     /// Returns true if nothing needs a driver.
     [[nodiscard]] bool is_idle() const {
         return !has_background_tasks() && !transport().unfinished() && !window_.has_waiting() &&
@@ -235,8 +245,7 @@ class Scheduler : protected TransportEvents, private NodesEvents {
         if (round->traits().is_release && round->keys) round->keys->is_unwanted = true;
         if (round->if_unconnected != IfUnconnected::send && nodes_.connect_quorum() == Sent::connecting) {
             if (round->if_unconnected == IfUnconnected::defer) return resume(*round, Verdict::deferred);
-            round->patience.reset();
-            move_deadline(*round, round->deadline + options().connect_timeout);
+            round->allowance = Allowance::connections;
         }
         nodes_.send(round);
     }
@@ -262,8 +271,8 @@ class Scheduler : protected TransportEvents, private NodesEvents {
     }
 
     void admit_waiting() {
-        while (const SuspendedPtr admitted = window_.next()) resume(*admitted);
-        nodes_.has_own_queue = window_.is_widened();
+        while (const SuspendedPtr admitted = window_.next(nodes_.read_until())) resume(*admitted);
+        nodes_.has_own_queue = window_.may_have_queue();
     }
 
     /// Makes every present and future wait time out.
@@ -281,7 +290,10 @@ class Scheduler : protected TransportEvents, private NodesEvents {
     // ---- what the nodes report ---------------------------------------------------------------------
 
     void on_verdict(Round& round, Verdict verdict) override { resume(round, verdict); }
-    void on_new_deadline(Round& round, TimePoint deadline) override { move_deadline(round, deadline); }
+    void on_new_deadline(Round& round, TimePoint deadline) override {
+        // A timer that fires early is rescheduled then, which most rounds never need.
+        if (!is_no_later(std::exchange(round.deadline, deadline), deadline)) timers_.update(round);
+    }
     void on_login(std::size_t node) override { events_.on_login(node); }
     void on_connection_changed() override {
         if (awaiting_connections_.empty() || nodes_.connect_quorum() == Sent::connecting) return;

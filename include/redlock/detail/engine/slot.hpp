@@ -2,6 +2,7 @@
 // What a call awaits before it sends; see AdmissionWindow.
 #pragma once
 
+#include <chrono>
 #include <coroutine>
 #include <cstddef>
 #include <cstdint>
@@ -36,12 +37,22 @@ class Slot {
     Slot& operator=(const Slot&) = delete;
     ~Slot() { free(); }
 
-    /// Adapts the AdmissionWindow to the round that has just ended. free() does so for the call's last round.
-    void adapt() { scheduler_.window().adapt(*ticket_, scheduler_.deadlines().has_queued()); }
+    /// Sets how long the next `co_await slot` waits. If the last one has timed out, the place in line stays.
+    void wait_until(TimePoint until) noexcept { until_ = until; }
+    /// See Ticket.
+    void limit_queue(std::chrono::nanoseconds longest) noexcept { longest_queue_ = longest; }
+
+    /// Adapts the AdmissionWindow to a round that was sent with this permission.
+    void learn_from(const RoundSummary& round, bool is_pressed = false) {
+        if (is_held() && round.latency) scheduler_.window().adapt(*ticket_, *round.latency, is_pressed);
+    }
+
+    void give_back_room() {
+        if (is_held()) scheduler_.window().give_back_room(*ticket_);
+    }
 
     void free() {
-        if (!ticket_ || ticket_->verdict != Verdict::success) return;
-        adapt();
+        if (!is_held()) return;
         scheduler_.window().leave(*ticket_);
         ticket_.reset();
     }
@@ -50,11 +61,14 @@ class Slot {
 
     /// Not inlined: see Scheduler::Awaitable.
     [[gnu::noinline]] void await_suspend(std::coroutine_handle<> continuation) {
-        ticket_ = make_ref<Ticket>(until_.value_or(TimePoint{}), Suspended::Kind::slot);
+        if (!ticket_) ticket_ = make_ref<Ticket>(TimePoint{}, Suspended::Kind::slot);
+        ticket_->decided = ticket_->is_submitted = false;
+        ticket_->deadline = until_.value_or(TimePoint{});
         ticket_->has_deadline = until_.has_value();
         ticket_->lane = lane_;
         ticket_->rank = rank_;
         ticket_->load = load_;
+        ticket_->longest_queue = longest_queue_;
         scheduler_.suspend(ticket_, call_).await_suspend(continuation);
     }
 
@@ -65,12 +79,15 @@ class Slot {
          std::size_t load)
         : scheduler_{scheduler}, call_{call}, until_{until}, lane_{lane}, rank_{rank}, load_{load} {}
 
+    [[nodiscard]] bool is_held() const noexcept { return ticket_ && ticket_->verdict == Verdict::success; }
+
     Scheduler& scheduler_;
     Call* const call_;
-    const std::optional<TimePoint> until_;
+    std::optional<TimePoint> until_;
     const Lane lane_;
     const std::int64_t rank_;
     const std::size_t load_;
+    std::chrono::nanoseconds longest_queue_{0};
     Ref<Ticket> ticket_;
 };
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <utility>
@@ -12,13 +13,15 @@
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/engine/longer_route.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/backlog_shares.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Each lane has its own limit, its *width*, so that work for one slow node takes no room from other work.
-enum class Lane : std::uint8_t { calls, extensions, repairs };
+enum class Lane : std::uint8_t { renewals, calls, extensions, repairs };
 
 /// A task's request for room in the AdmissionWindow.
 struct Ticket final : Suspended {
@@ -27,8 +30,15 @@ struct Ticket final : Suspended {
 
     using Suspended::Suspended;
     Lane lane{};
-    std::int64_t rank = 0;  ///< the lowest goes first
+    std::int64_t rank = 0;  ///< the lowest goes first; for a lease, it is the end of the validity
     std::size_t load = 1;   ///< the number of resources, because a node's work grows with it
+    /// For a renewal: how long it may queue at the nodes, where waiting uses up validity.
+    std::chrono::nanoseconds longest_queue{0};
+
+    // The window sets the rest.
+    bool is_listed = false;  ///< it is in its lane's queue, where it stays if its task waits again
+    bool has_room = false;   ///< it counts against the backlog
+    std::size_t place = 1;   ///< the load of its lane once it was admitted
 };
 
 /// Thousands of tasks may start at once. Those beyond what keeps the nodes busy would only queue there and
@@ -37,63 +47,82 @@ class AdmissionWindow {
    public:
     explicit AdmissionWindow(BacklogShares shares)
         : room_{shares.window()},
-          lanes_{{{shares.async_calls(), 128}, {room_, 128}, {shares.repairs(), 8}}} {}
+          lanes_{{{room_, 128}, {shares.async_calls(), 128}, {room_, 128}, {shares.repairs(), 8}}} {}
 
     [[nodiscard]] bool has_waiting() const noexcept {
-        return any_of(lanes_, [](const State& lane) { return !lane.waiting.empty(); });
+        return any_of(lanes_, [](const State& lane) { return lane.has_waiting(); });
     }
 
-    /// Returns true if background work may be what makes the nodes' answers slow.
-    [[nodiscard]] bool is_widened() noexcept {
-        return of(Lane::extensions).is_widened() || of(Lane::repairs).is_widened();
+    /// Returns true if work on leases may be what makes the nodes' answers slow.
+    [[nodiscard]] bool may_have_queue() noexcept {
+        return of(Lane::renewals).has_waiting() || of(Lane::renewals).is_widened() ||
+               of(Lane::extensions).is_widened() || of(Lane::repairs).is_widened();
     }
 
     void wait(Ref<Ticket> ticket) {
-        std::vector<Entry>& waiting = of(ticket->lane).waiting;
-        waiting.push_back({ticket->rank, ++arrivals_, std::move(ticket)});
-        std::push_heap(waiting.begin(), waiting.end());
+        if (ticket->is_listed) return;
+        Ticket& listed = *ticket;
+        of(listed.lane).push({listed.rank, ++arrivals_, std::move(ticket)});
+        listed.is_listed = true;
     }
 
     /// Admits a waiting task that has room, or returns null.
-    [[nodiscard]] Ref<Ticket> next() {
+    [[nodiscard]] Ref<Ticket> next(TimePoint now) {
         for (State& lane : lanes_) {
-            while (!lane.waiting.empty() && lane.waiting[0].ticket->decided) lane.pop();
+            if (!lane.has_waiting()) continue;
+            lane.bring_next_to_front(now);
             if (lane.waiting.empty() || room_ == 0 || lane.count == lane.count_max) continue;
-            if (lane.load >= lane.width && lane.waiting[0].rank != Ticket::urgent) continue;
+            if (!lane.has_width_for(*lane.waiting[0].ticket)) continue;
+            Ref<Ticket> ticket = lane.pop().ticket;
             --room_;
             ++lane.count;
-            lane.load += lane.waiting[0].ticket->load;
-            return lane.pop();
+            lane.latest_rank = lane.load == 0 ? ticket->rank : std::max(lane.latest_rank, ticket->rank);
+            lane.load += ticket->load;
+            ticket->is_listed = false;
+            ticket->has_room = true;
+            ticket->place = lane.load;
+            const bool is_tighter =
+                ticket->longest_queue <= tightest_.longest_queue || tightest_.until < now.reading(0).count();
+            if (ticket->lane == Lane::renewals && is_tighter)
+                tightest_ = {ticket->longest_queue, ticket->rank};
+            return ticket;
         }
         return nullptr;
     }
 
     /// Call it after an admitted task's round. While tasks wait in a lane, its width doubles with each round
-    /// trip. If requests queue at the nodes, the width shrinks instead, so that the lane admits nothing until
-    /// that queue is gone or the width is at its minimum.
-    void adapt(const Ticket& ticket, bool has_queued) noexcept {
+    /// trip. If the answers are slow, the width shrinks instead, so that the lane admits nothing until the
+    /// queue at the nodes is gone or the width is the usual one. Renewals go further; see adapt_renewals().
+    void adapt(const Ticket& ticket, const Latency& latency, bool is_pressed = false) noexcept {
         State& lane = of(ticket.lane);
-        if (has_queued) {
-            lane.width -= std::min(ticket.load, lane.width - lane.width_min);
-        } else if (!lane.waiting.empty() && lane.width / ticket.load < lane.count_max) {
-            lane.width += ticket.load;
-        }
+        const auto load = static_cast<double>(ticket.load);
+        if (ticket.lane == Lane::renewals && adapt_renewals(ticket, latency, is_pressed)) return;
+        if (!latency.is_slow) return lane.widen(load, ticket);
+        if (lane.width > lane.usual_width) lane.width = std::max(lane.width - load, lane.usual_width);
     }
 
-    void leave(const Ticket& ticket) noexcept {
-        State& lane = of(ticket.lane);
-        REDLOCK_ASSERT(lane.count > 0 && lane.load >= ticket.load);
+    /// The task's round is late, but still at the nodes. It keeps its part of the lane's width, but a hung
+    /// quorum must not keep the other lanes from failing in time.
+    void give_back_room(Ticket& ticket) noexcept {
+        if (!std::exchange(ticket.has_room, false)) return;
+        REDLOCK_ASSERT(of(ticket.lane).count > 0);
         ++room_;
-        --lane.count;
-        lane.load -= ticket.load;
+        --of(ticket.lane).count;
     }
 
-    void start_slowly(Lane lane) noexcept { of(lane).width = of(lane).width_min; }
+    void leave(Ticket& ticket) noexcept {
+        give_back_room(ticket);
+        REDLOCK_ASSERT(of(ticket.lane).load >= ticket.load);
+        of(ticket.lane).load -= ticket.load;
+    }
+
+    void start_slowly(Lane lane) noexcept { of(lane).width = of(lane).usual_width; }
 
     /// Removes a waiting task without admitting it. Returns null if none waits.
     [[nodiscard]] Ref<Ticket> pop_any() {
         for (State& lane : lanes_) {
-            if (!lane.waiting.empty()) return lane.pop();
+            if (!lane.waiting.empty()) return lane.pop().ticket;
+            if (!lane.too_late.empty()) return lane.pop_too_late().ticket;
         }
         return nullptr;
     }
@@ -111,26 +140,106 @@ class AdmissionWindow {
 
     struct State {
         std::size_t count_max = 0;
-        std::size_t width_min = 0;
-        std::size_t width = width_min;  ///< the load at which tasks begin to wait
+        double usual_width = 0;
+        double width = usual_width;  ///< the load at which tasks begin to wait
         std::size_t count = 0;
         std::size_t load = 0;
-        std::vector<Entry> waiting{};  ///< a heap
+        std::int64_t latest_rank = 0;             ///< among the admitted tasks
+        std::chrono::nanoseconds answer_time{0};  ///< the longest of the last few renewals
+        std::vector<Entry> waiting{};             ///< a heap
+        std::vector<Entry> too_late{};  ///< renewals that an answer would not save; the latest is last
 
-        [[nodiscard]] bool is_widened() const noexcept { return std::min(width, load) > width_min; }
+        [[nodiscard]] bool has_waiting() const noexcept { return !waiting.empty() || !too_late.empty(); }
+        [[nodiscard]] bool is_widened() const noexcept {
+            return std::min(width, static_cast<double>(load)) > usual_width;
+        }
 
-        Ref<Ticket> pop() {
+        /// A short lease must not wait for the answers to long ones, so it gets a second width.
+        [[nodiscard]] bool has_width_for(const Ticket& ticket) const noexcept {
+            const bool overtakes = ticket.lane == Lane::renewals && ticket.rank < latest_rank;
+            return ticket.rank == Ticket::urgent || static_cast<double>(load) < (overtakes ? 2 : 1) * width;
+        }
+
+        void widen(double by, const Ticket& ticket) noexcept {
+            const bool is_wanted = has_waiting() && width < static_cast<double>(count_max * ticket.load);
+            if (width < usual_width || is_wanted) width += by;
+        }
+
+        /// The lease that ends first goes first, unless it ends before an answer can arrive. It then goes
+        /// only if no other waits, or if the nodes get faster.
+        void bring_next_to_front(TimePoint now) {
+            const auto is_too_late = [&](const Entry& entry) {
+                const auto needed = answer_time * 5 / 4 + entry.ticket->longest_queue / 4;
+                return entry.ticket->lane == Lane::renewals && entry.rank < (now.reading(0) + needed).count();
+            };
+            while (!too_late.empty() && !is_too_late(too_late.back())) push(pop_too_late());
+            while (!waiting.empty() && (waiting[0].ticket->decided || is_too_late(waiting[0]))) {
+                if (!waiting[0].ticket->decided) too_late.push_back(waiting[0]);
+                if (Entry first = pop(); first.ticket->decided) first.ticket->is_listed = false;
+            }
+            while (waiting.empty() && !too_late.empty()) {
+                Entry last = pop_too_late();
+                last.ticket->is_listed = !last.ticket->decided;
+                if (last.ticket->is_listed) push(std::move(last));
+            }
+        }
+
+        void push(Entry entry) {
+            waiting.push_back(std::move(entry));
+            std::push_heap(waiting.begin(), waiting.end());
+        }
+
+        Entry pop() {
             std::pop_heap(waiting.begin(), waiting.end());
-            Ref<Ticket> first = std::move(waiting.back().ticket);
+            Entry first = std::move(waiting.back());
             waiting.pop_back();
             return first;
+        }
+
+        Entry pop_too_late() {
+            Entry last = std::move(too_late.back());
+            too_late.pop_back();
+            return last;
         }
     };
 
     [[nodiscard]] State& of(Lane lane) noexcept { return lanes_[static_cast<std::size_t>(lane)]; }
 
+    /// If the next renewal would queue for too long, the width halves with each round trip, down to one, but
+    /// renewals get no less than the asynchronous calls take. If a slow answer has not queued, or leases are
+    /// running short, only more at once can help. Returns false if neither applies.
+    bool adapt_renewals(const Ticket& ticket, const Latency& latency, bool is_pressed) noexcept {
+        State& lane = of(Lane::renewals);
+        const auto load = static_cast<double>(ticket.load);
+        lane.answer_time = std::max(latency.took, lane.answer_time * 7 / 8);
+        const double growth =
+            std::max(1.0, static_cast<double>(lane.load) / static_cast<double>(ticket.place));
+        const bool is_too_long = latency.queued && growth * *latency.queued > tightest_.longest_queue;
+        if (route_.explains(latency.took, ticket.place / ticket.load, is_too_long)) {
+            lane.width = std::max(lane.width, lane.usual_width);
+            lane.widen(load, ticket);
+        } else if (is_too_long) {
+            const double least = std::clamp(static_cast<double>(of(Lane::calls).load), 1.0, lane.usual_width);
+            if (!lane.has_waiting()) lane.width = std::min(lane.width, static_cast<double>(lane.load));
+            lane.width = std::max(least, lane.width - load / 2);
+        } else if (latency.is_slow && (!latency.queued || is_pressed || lane.width < lane.usual_width)) {
+            if (lane.has_waiting()) lane.widen(load / 4, ticket);
+        } else {
+            return false;
+        }
+        return true;
+    }
+
+    /// All renewals share one queue at the nodes, so the shortest lease limits it, for as long as it lasts.
+    struct Tightest {
+        std::chrono::nanoseconds longest_queue{0};
+        std::int64_t until = INT64_MIN;
+    };
+
+    Tightest tightest_;
+    LongerRoute route_;
     std::size_t room_;  ///< for more tasks of any lane; the rest of the backlog is for blocking calls
-    std::array<State, 3> lanes_;
+    std::array<State, 4> lanes_;
     std::uint64_t arrivals_ = 0;
 };
 

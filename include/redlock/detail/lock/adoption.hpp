@@ -59,6 +59,7 @@ class Adoption {
             return rounds_.extend_adopted(*spec, grant, ttl, fences);
         };
         co_await ask(round, extend, call);
+        slot.learn_from(*round->summary);
         if (auto failure = failure_in(*spec, *grant, *round)) co_return *std::move(failure);
         const std::chrono::nanoseconds took = scheduler_.now() - round->started;
         if (validity_of(ttl, took, scheduler_.options()).count() <= 0)

@@ -121,10 +121,10 @@ class Algorithm {
 
         const RoundPtr round = rounds_.release(*lease);
         round->if_unconnected = if_unconnected;
-        if (is_brief) round->deadline = round->started + scheduler_.options().node_timeout;
-        round->repeat_until = round->deadline;
+        if (is_brief) round->limit = round->started + scheduler_.options().node_timeout;
+        round->repeat_until = round->limit;
         if (if_unconnected != IfUnconnected::send)
-            round->repeat_until = round->deadline + scheduler_.options().connect_timeout;
+            round->repeat_until = round->limit + scheduler_.options().connect_timeout;
         round->wait_for = WaitFor::quorum_or_denial;
         // A named variable, because g++ 12 destroys some temporaries of a co_await twice.
         const auto then = [this, lease] { events_.on_lease_ended(*lease); };
@@ -136,6 +136,7 @@ class Algorithm {
         lease->grant->is_release_unanswered = true;
         const Verdict verdict = co_await scheduler_.verdict_of(round, call, then);
         lease->grant->is_release_unanswered = false;
+        slot.learn_from(*round->summary);
 
         Result<void> result;
         if (verdict == Verdict::cancelled) {  // the round may not have been sent
@@ -343,6 +344,7 @@ class Algorithm {
         co_await slot;
         const RoundPtr round = rounds_.release(*lease);
         co_await scheduler_.verdict_of(round, nullptr);
+        slot.learn_from(*round->summary);
     }
 
     Scheduler& scheduler_;

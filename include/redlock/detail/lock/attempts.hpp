@@ -32,6 +32,11 @@ class Attempts {
         return algorithm_.acquire(std::move(spec), attempt, timing, call, &failed);
     }
 
+    /// Lets the AdmissionWindow learn from the round that has granted or failed an attempt.
+    static void learn_from(Slot& slot, const Result<LeasePtr>& result, const RoundPtr& failed) {
+        if (result || failed) slot.learn_from(result ? *(*result)->grant->summary : *failed->summary);
+    }
+
     /// Makes a call's only attempt, starting now.
     Task<Result<LeasePtr>> try_once(LockSpecPtr spec, std::chrono::milliseconds ttl, Call* call) {
         Slot slot = Slot::for_new_lock(scheduler_, call, std::nullopt);
@@ -45,6 +50,7 @@ class Attempts {
         Task<Result<LeasePtr>> task = make(spec, attempt, timing, call, failed);
         Result<LeasePtr> result = co_await task;
         if (!result) co_await make_again(result, spec, attempt, timing, connect_by, call, failed);
+        learn_from(slot, result, failed);
         co_return result;
     }
 

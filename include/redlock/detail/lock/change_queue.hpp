@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Runs the changes of one lease one at a time (R33).
+// Runs the changes of one lease one at a time (R33). A renewal leaves the queue after its patience (R76).
 #pragma once
 
 #include <chrono>
@@ -34,6 +34,8 @@ struct Extension {
     TimePoint new_valid_until{};  ///< applies if a quorum confirms the extension
     TimePoint valid_until{};      ///< applies while the extension is in progress
     bool may_shorten = false;
+
+    [[nodiscard]] bool is_renewal() const noexcept { return !requested_ttl; }
 };
 
 enum class ChangeStart : std::uint8_t {
@@ -62,7 +64,11 @@ class ChangeQueue {
     void enter() noexcept {
         REDLOCK_ASSERT(is_locked(mutex_) && !is_taken());
         state_ = State::taken;
+        ++begun_;
     }
+
+    /// Counts the changes that have begun.
+    [[nodiscard]] std::uint32_t begun() const noexcept { return begun_; }
 
     /// If `resumes_next` is set, the caller must call next(). If not, the queued changes time out.
     void leave(bool resumes_next) noexcept {
@@ -97,6 +103,7 @@ class ChangeQueue {
 
     std::mutex& mutex_;
     State state_ = State::free;
+    std::uint32_t begun_ = 0;
     std::vector<SuspendedPtr> waiting_;  ///< usually empty
 };
 

@@ -49,8 +49,16 @@ struct ChangeGuard {
             events.on_revoked(*lease.spec, *lease.grant);
         }
         if (!is_driver) return;
+        if (lease.grant->late_renewal) scheduler.wake(*lease.grant->late_renewal);  // it may be closed now
         while (const auto next = lease.changes().next()) scheduler.resume(*next);
     }
+};
+
+/// A renewal or a confirmation, whose round its caller may keep open.
+struct SentRound {
+    Ref<ExtensionRound> round;  ///< null if nothing was sent
+    Extension extension;        ///< only for a renewal
+    std::uint32_t changes = 0;  ///< Lease::changes_begun(), counting this one
 };
 
 /// What happens to a token if a quorum says neither yes nor no.
@@ -85,13 +93,12 @@ class Extender {
         return *reason;
     }
 
-    /// Extends the lease if a quorum still has it [25] [26]. Extensions of one lease run one at a time (R33).
-    /// Without a ttl this is a renewal.
+    /// Extends the lease if a quorum still has it [25] [26]. Extensions of one lease begin one at a time
+    /// (R33). Without a ttl this is a renewal: its caller has the slot, and gets the round in `sent`.
     Task<Result<void>> extend(LeasePtr lease, std::optional<std::chrono::milliseconds> ttl,
-                              Call* call = nullptr) {
+                              Call* call = nullptr, SentRound* sent = nullptr) {
         const Options& options = scheduler_.options();
-        Slot slot = Slot::for_lease(scheduler_, ttl ? call : scheduler_.detached_call(), Lane::extensions,
-                                    lease->valid_until(), *lease->spec);
+        Slot slot = Slot::for_lease(scheduler_, call, Lane::extensions, lease->valid_until(), *lease->spec);
         if (co_await slot == Verdict::cancelled) co_return Failure{errc::cancelled, describe(*lease->spec)};
         const TimePoint asked = scheduler_.now();
         const Patience patience{ttl ? *ttl : lease->renewal->ttl, /*uses_long_timeout=*/!ttl};
@@ -119,41 +126,79 @@ class Extender {
             const TimePoint until = first_of(connect_by, extension.valid_until);
             co_await scheduler_.send_when_connected(round, until, call, rebuild);
         }
-        Result<void> result = end_extension(lease, extension, *round);
+        // If a raise was pending, that round has only completed it (R75).
+        if (extension.may_shorten && round->raise_to != 0 && round->verdict == Verdict::success) {
+            static_cast<void>(apply_verdict(*lease->spec, *lease->grant, *round));
+            if (lease->is_valid_at(scheduler_.now())) {
+                round = rounds_.extend(*lease, extension);
+                co_await scheduler_.verdict_of(round, call);
+            }
+        }
+        slot.learn_from(*round->summary);
+        if (sent != nullptr) *sent = {round, extension, round->is_unanswered() ? lease->changes_begun() : 0};
+        co_return finish(lease, extension, *round);
+    }
+
+    /// Applies the verdict of an extension's round, and reports it. An open renewal may have several.
+    [[nodiscard]] Result<void> finish(const LeasePtr& lease, const Extension& extension,
+                                      ExtensionRound& round) {
+        Result<void> result = end_extension(lease, extension, round);
         if (!result) {
             const bool was_cut_short =
-                round->verdict == Verdict::timed_out && has_passed(extension.valid_until, round->deadline);
+                round.verdict == Verdict::timed_out && has_passed(extension.valid_until, round.deadline);
             lease->note_failure(std::make_shared<const Failure>(result.error()), was_cut_short);
         }
-        const bool is_moot = !ttl && lease->state() == LeaseState::released;  // unlocked during a renewal
+        const bool is_moot = extension.is_renewal() && lease->state() == LeaseState::released;
         if (reporter_ && !is_moot)
             reporter_->on_extended(*lease, extension, result ? nullptr : &result.error(), scheduler_.now());
         report_if_lost(*lease);
-        co_return result;
+        return result;
     }
 
-    /// Returns true if a quorum still has the lease. Unless `raise_to` is 0, it also raises the ceiling to
-    /// that number, or to the pending one (R52). It queues with the extensions, because the nodes would deny
-    /// an extension that carries the old ceiling after the raise. Driver only.
-    Task<bool> confirm(LeasePtr lease, std::int64_t raise_to) {
+    /// Reports a renewal that waits for its slot as failed, if no quorum of the nodes would answer it now.
+    /// Returns true if so. Driver only.
+    [[nodiscard]] bool fail_unsent_renewal(Lease& lease, TimePoint since, std::chrono::nanoseconds patience) {
+        if (!scheduler_.nodes().have_been_silent(patience)) return false;
+        Ballots ballots(scheduler_.size());
+        for (std::size_t i = 0; i < ballots.size(); ++i) ballots[i] = scheduler_.nodes()[i].expected_vote();
+        const auto failure = std::make_shared<const Failure>(
+            errc::unknown, joined({describe(*lease.spec), " waits for the answers to earlier renewals"}),
+            scheduler_.reports(ballots));
+        lease.note_failure(failure);
+        if (reporter_) reporter_->on_extended(lease, {std::nullopt, since}, failure.get(), scheduler_.now());
+        return true;
+    }
+
+    /// Asks whether a quorum still has the lease; finish_confirmation() says whether it does. Unless
+    /// `raise_to` is 0, it also raises the ceiling to that number, or to the pending one (R52). It queues
+    /// with the extensions, because the nodes would deny an extension that carries the old ceiling after the
+    /// raise. It sends nothing behind an open renewal, which confirms the lease too. Driver only.
+    Task<SentRound> confirm(LeasePtr lease, std::int64_t raise_to) {
         const Patience patience{rounds_.patience_for(*lease).ttl, /*uses_long_timeout=*/true};
         Change change{rounds_.end_of(scheduler_.now(), patience)};
         const auto begin = [&] { return lease->begin_change(change, scheduler_.now()); };
         ChangeStart start = begin();
         if (start == ChangeStart::busy) start = co_await begin_in_order(scheduler_, *lease, change, begin);
-        if (start != ChangeStart::begun) co_return false;
+        if (start != ChangeStart::begun) co_return SentRound{};
         const ChangeGuard guard{scheduler_, events_, *lease};
-        if (raise_to != 0 && !lease->begin_raise(raise_to, scheduler_.now())) co_return false;
+        if (raise_to != 0 && !lease->begin_raise(raise_to, scheduler_.now())) co_return SentRound{};
+        if (lease->has_open_renewal(scheduler_.now())) co_return SentRound{};
 
         const Ref<ExtensionRound> round = rounds_.confirm(*lease);
         round->patience = patience;
         round->measures_distance = false;
-        round->deadline = first_of(change.deadline, lease->valid_until());
+        round->is_retried = true;
+        round->limit = first_of(change.deadline, lease->valid_until());
+        round->repeat_until = round->limit;
         co_await scheduler_.verdict_of(round, nullptr);
-        const bool is_confirmed = apply_verdict(*lease->spec, *lease->grant, *round).has_value();
-        if (is_confirmed) round->confirmed = lease;
+        finish_confirmation(lease, *round);
+        co_return SentRound{round, {}, lease->changes_begun()};
+    }
+
+    /// Sets ExtensionRound::confirmed if a quorum has said yes.
+    void finish_confirmation(const LeasePtr& lease, ExtensionRound& round) {
+        if (apply_verdict(*lease->spec, *lease->grant, round)) round.confirmed = lease;
         if (lease->was_revoked()) report_if_lost(*lease);
-        co_return is_confirmed;
     }
 
     /// Returns the result of a change that did not begin. It is a success if the change was needless.

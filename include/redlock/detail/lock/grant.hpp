@@ -23,7 +23,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// counter higher, the holder *raises* the ceiling: it proposes a larger number, which every extension
 /// carries until a quorum has confirmed it. Nobody gets that number as a fencing token.
 ///
-/// Any thread may read it. Only the driver changes it.
+/// Any thread may read it. A change of a lease proposes, and the driver confirms.
 class Ceiling {
    public:
     /// Returns the ceiling of each resource.
@@ -46,8 +46,7 @@ class Ceiling {
 
     /// Does nothing if a raise is pending, because some nodes may have the pending number already.
     void propose(std::int64_t number) noexcept {
-        REDLOCK_ASSERT(number >= confirmed_);
-        if (pending() == 0) proposed_ = number;
+        if (pending() == 0 && number > confirmed_) proposed_ = number;
     }
 
     void confirm(std::int64_t number) noexcept {
@@ -124,12 +123,11 @@ class Grant final : public KeyRecords {
 
     ReaderCount readers;  ///< counts the leases if the grant is joinable
     WillEntry will;
+    Ceiling ceiling;
     /// Set while a release waits for its verdict. LeaseEvents::on_release_answered() follows.
     std::atomic<bool> is_release_unanswered{false};
 
     // ---- any thread reads, and only the driver writes ----------------------------------------------
-
-    Ceiling ceiling;
 
     /// Returns true if the token is lost. Each of its leases is then lost too.
     [[nodiscard]] bool is_revoked() const noexcept { return is_revoked_; }
@@ -145,8 +143,9 @@ class Grant final : public KeyRecords {
     // ---- driver only -------------------------------------------------------------------------------
 
     RepairState repair;
-    TimePoint last_extended_at{};  ///< when KeyRecords::last_extension was sent
-    TimePoint extended_until{};    ///< the latest validity that any of its leases has had
+    Round* late_renewal = nullptr;  ///< the open renewal, once it has used up its patience
+    TimePoint last_extended_at{};   ///< when KeyRecords::last_extension was sent
+    TimePoint extended_until{};     ///< the latest validity that any of its leases has had
 
     // ---- under the renewer's mutex -----------------------------------------------------------------
 

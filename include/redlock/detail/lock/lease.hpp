@@ -125,7 +125,7 @@ class Lease : public RenewalState {
     /// Returns the end that the keys must reach, counting a running extension and other readers. Driver only.
     [[nodiscard]] TimePoint keys_needed_until() const {
         const std::lock_guard lock{mutex_};
-        const TimePoint own = extending_to_.value_or(valid_until_);
+        const TimePoint own = extending_to_.value_or(renewing_to_.value_or(valid_until_));
         return grant->is_joinable ? last_of(own, grant->extended_until) : own;
     }
 
@@ -168,6 +168,10 @@ class Lease : public RenewalState {
         extension.new_valid_until = end;
         extension.may_shorten = has_passed(end, valid_until_);
         was_shortened_ = was_shortened_ || extension.may_shorten;
+        outbid_shortenings(extension.may_shorten);
+        if (renewing_to_ && !is_no_later(*renewing_to_, end))
+            renewing_to_.reset();  // the last sets the deadline
+        if (extension.is_renewal()) renewing_to_ = end;
         valid_until_ = first_of(valid_until_, extension.new_valid_until);
         extension.valid_until = valid_until_;
         return ChangeStart::begun;
@@ -176,13 +180,27 @@ class Lease : public RenewalState {
     /// Applies an extension that a quorum has confirmed. Returns false if the lease has ended. Driver only.
     [[nodiscard]] bool confirm_extension(const Extension& extension, TimePoint now) {
         const std::lock_guard lock{mutex_};
-        if (!is_valid(now)) return false;
+        if (!is_valid(now) || (extension.is_renewal() && !renewing_to_)) return false;
         REDLOCK_ASSERT(is_no_later(valid_until_, extension.new_valid_until));
+        renewing_to_.reset();
         valid_until_ = extension.new_valid_until;
         grant->extended_until = last_of(grant->extended_until, valid_until_);
         confirmed_from_ = extension.started;
         failure_.reset();
         return true;
+    }
+
+    /// Returns true while a quorum's yes to the last renewal would count: for this lease or, if it has left
+    /// its token to other readers, for them (R76).
+    [[nodiscard]] bool has_open_renewal(TimePoint now) const {
+        const std::lock_guard lock{mutex_};
+        if (!renewing_to_ || has_passed(valid_until_, now) || grant->is_revoked()) return false;
+        return state_ == LeaseState::held || (!has_token_ && !grant->is_unwanted);
+    }
+
+    void close_renewal() noexcept {
+        const std::lock_guard lock{mutex_};
+        renewing_to_.reset();
     }
 
     /// Extends the validity after another holder has renewed the token (R48), but by no more than this
@@ -230,6 +248,7 @@ class Lease : public RenewalState {
         REDLOCK_ASSERT(changes_.is_taken() && share_ == Share::none);
         shared_ = std::move(as_reader);
         share_ = Share::pending;
+        renewing_to_.reset();
         grant->will.erase();
         return true;
     }
@@ -251,6 +270,11 @@ class Lease : public RenewalState {
         return !changes_.is_free();
     }
 
+    [[nodiscard]] std::uint32_t changes_begun() const {
+        const std::lock_guard lock{mutex_};
+        return changes_.begun();
+    }
+
     [[nodiscard]] ChangeQueue& changes() noexcept { return changes_; }  ///< driver only
 
     // ---- ending the lease --------------------------------------------------------------------------
@@ -270,7 +294,7 @@ class Lease : public RenewalState {
     [[nodiscard]] LeasePtr pass_on(const LockSpecPtr& next_spec, std::chrono::milliseconds asked_for,
                                    TimePoint now, const Options& options) {
         const std::lock_guard lock{mutex_};
-        const bool has_stable_ttl = changes_.is_free() && !was_shortened_;
+        const bool has_stable_ttl = changes_.is_free() && !renewing_to_ && !was_shortened_;
         if (current_state() != LeaseState::held || !has_stable_ttl || passes_left == 0) return nullptr;
         if (share_ != Share::none || (keep_until && !is_no_later(*keep_until, now))) return nullptr;
         if (!suits(time_until(valid_until_, now), asked_for, options)) return nullptr;
@@ -436,6 +460,14 @@ class Lease : public RenewalState {
         return ttl;
     }
 
+    /// The first extension after a shortening raises the ceiling. A node that has said yes to it then refuses
+    /// the shortening, however late that arrives (R75). A reader's keys are never shortened.
+    void outbid_shortenings(bool shortens) noexcept {
+        if (!std::exchange(owes_raise_, shortens) || shortens) return;
+        if (grant->fences.empty() || current_spec().only_reads()) return;
+        grant->ceiling.propose(std::min<std::int64_t>(ceiling_range().second + 1, fencing_token_max));
+    }
+
     /// Returns true if an extension that began after `asked` has already given the requested validity. So one
     /// round serves all threads that extend at once. It never serves a request to shorten the lease.
     [[nodiscard]] bool is_served(TimePoint asked, TimePoint least, TimePoint most) const {
@@ -458,6 +490,7 @@ class Lease : public RenewalState {
     LeaseState state_ = LeaseState::held;
     TimePoint valid_until_;
     bool was_shortened_ = false;
+    bool owes_raise_ = false;   ///< the last extension was a shortening
     bool was_revoked_ = false;  ///< the grant was revoked while this lease was held
     bool is_loss_reported_ = false;
     bool has_token_ = !grant->is_joinable;  ///< no other reader uses the token, and none can join
@@ -465,6 +498,7 @@ class Lease : public RenewalState {
     Ref<AsReader> shared_;
     ChangeQueue changes_{mutex_};
     std::optional<TimePoint> extending_to_;    ///< the end that the extension in progress asks for
+    std::optional<TimePoint> renewing_to_;     ///< the end that the open renewal asks for
     std::optional<TimePoint> confirmed_from_;  ///< when the last confirmed extension began
     std::shared_ptr<const Failure> failure_;
     Ref<const Counted> held_mark_;

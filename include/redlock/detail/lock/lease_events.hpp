@@ -17,7 +17,7 @@ struct LeaseEvents {
 
     /// A quorum has confirmed an extension or a share(), but other nodes may lack the keys. Driver only.
     virtual void on_lease_confirmed(const LeasePtr& /*lease*/) noexcept {}
-    /// A connected node has not granted an extension that no quorum has confirmed yet. Driver only.
+    /// A connected node has not granted a user's extension that no quorum has confirmed yet. Driver only.
     virtual void on_extension_missed(Grant& /*grant*/) noexcept {}
     /// The token is lost, and with it all its leases. Driver only.
     virtual void on_revoked(const LockSpec& /*spec*/, const Grant& /*grant*/) noexcept {}
@@ -39,13 +39,14 @@ struct ExtensionRound final : Round {
     using Round::Round;
 
     LeaseEvents* events = nullptr;
-    Grant* grant = nullptr;  ///< Round::keys keeps it alive
-    LeasePtr confirmed;      ///< set once a quorum has confirmed the lease
+    Grant* grant = nullptr;   ///< Round::keys keeps it alive
+    bool is_retried = false;  ///< it is a renewal or a repair's, so a failure does not end the matter
+    LeasePtr confirmed;       ///< set once a quorum has confirmed the lease
 
     void on_vote(Vote vote, bool is_connected) override {
         if (vote == Vote::granted) return;
         if (confirmed) return events->on_lease_confirmed(confirmed);
-        if (is_connected) events->on_extension_missed(*grant);
+        if (is_connected && !is_retried) events->on_extension_missed(*grant);
     }
 };
 

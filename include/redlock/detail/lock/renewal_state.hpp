@@ -3,6 +3,8 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <vector>
 
@@ -29,25 +31,38 @@ struct Margin {
 
 /// Guarded by the renewer's mutex. The Timer says when the renewer must next look at the lease.
 struct RenewalState : Timer {
-    std::optional<TimePoint> renew_at;        ///< empty if a renewal would gain nothing
-    std::chrono::nanoseconds retry_pause{0};  ///< 0 unless the last renewal failed
-    std::vector<Margin> margins;              ///< those that have not fired
-    Lease* previous = nullptr;                ///< see RenewalGroup
+    std::optional<TimePoint> renew_at;  ///< empty if a renewal would gain nothing
+    std::uint32_t failures = 0;         ///< counts the tries since the last renewal was confirmed
+    std::vector<Margin> margins;        ///< those that have not fired
+    Lease* previous = nullptr;          ///< see RenewalGroup
     Lease* next = nullptr;
     bool is_late = false;  ///< the observer was notified that the renewal is late
 };
 
 /// The leases of one token that the renewer has. The renewer's mutex guards it.
 struct RenewalGroup {
-    List<Lease> renewed;  ///< the first one has the timer for repair_at
-    List<Lease> watched;  ///< those without a Renewal
-    std::optional<TimePoint> repair_at;
+    List<Lease> renewed;                ///< the first one has the timer for check_at
+    List<Lease> watched;                ///< those without a Renewal
+    std::optional<TimePoint> check_at;  ///< when the repairer looks at the token, once
     bool is_renewing = false;
+};
+
+/// What keeps one token's keys off a node that accepts others.
+struct Obstacle {
+    std::size_t node = 0;
+    std::uint32_t suspicions =
+        0;  ///< the node's, when it was found; a node that loses its data loses this too
+    std::optional<std::size_t>
+        resource;  ///< the one that has a foreign key; empty after an error about the keys
+    std::optional<std::int64_t> holder{};  ///< a digest of that key's value
+    std::uint32_t looks = 0;
+    std::optional<TimePoint> look_at{};  ///< empty while the node is being asked
+    bool may_be_gone = false;
 };
 
 /// What the repairer knows about one token. Driver only.
 struct RepairState {
-    std::chrono::nanoseconds pause{0};  ///< the wait after an incomplete repair, otherwise 0
+    std::vector<Obstacle> obstacles;  ///< usually empty
     bool is_running = false;
     bool is_confirmed = true;  ///< a quorum has granted or extended the lease since Repairer::end()
 };

@@ -46,6 +46,12 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return joined({owner.substr(0, head), "~", middle, "~", owner.substr(owner.size() - tail)});
 }
 
+/// A dead connection must be replaced while a lease with this validity still has time for a new one (R19).
+[[nodiscard]] inline std::chrono::nanoseconds silence_limit_for(std::chrono::nanoseconds validity,
+                                                                const Options& options) noexcept {
+    return std::max<std::chrono::nanoseconds>(validity / 2, options.node_timeout);
+}
+
 struct Attempt {
     std::chrono::milliseconds ttl;
     /// This node is asked first. Unless it denies, the others are asked next.
@@ -124,6 +130,7 @@ class RoundFactory {
             started, first_of(started + limit, timing.latest));
         round->patience = attempt.patience();
         round->arbiter = attempt.arbiter;
+        if (attempt.arbiter) round->allowance = Allowance::whole;
         round->wait_for = attempt.is_last ? WaitFor::holder_or_split : WaitFor::quorum;
         set_key_lifetime(*round, ttl);
         reconnect_in_time(*round, ttl);
@@ -148,8 +155,10 @@ class RoundFactory {
                                   const Fences& fences, bool above = false) const {
         const auto build = spec.has_readers() ? reader_commit_command : commit_command;
         Command command = build(spec, token, counter_ttl(), fences, above);
-        RoundPtr commit = context_.make_round(std::move(command), granted.started, granted.limit);
+        RoundPtr commit =
+            context_.make_round(std::move(command), granted.started, granted.limit + granted.held_up);
         commit->patience = granted.patience;
+        commit->allowance = Allowance::whole;
         commit->asked_at = context_.now();
         for (std::size_t i = 0; i < granted.ballots.size(); ++i) {
             Ballot known = known_commit_vote(granted.ballots[i], fences);
@@ -163,10 +172,11 @@ class RoundFactory {
     [[nodiscard]] Ref<ExtensionRound> extend(const Lease& lease, const Extension& extension) const {
         auto round = extension_round(lease, extension.ttl, extension.may_shorten);
         round->patience = extension.patience;
-        round->deadline = first_of(extension.change.deadline, extension.valid_until);
+        round->is_retried = extension.is_renewal();
+        round->limit = first_of(extension.change.deadline, extension.valid_until);
         reconnect_in_time(*round, extension.ttl);
-        round->silence_limit = std::max<std::chrono::nanoseconds>(
-            (extension.valid_until - extension.started) / 2, context_.options().node_timeout);
+        round->silence_limit =
+            silence_limit_for(extension.valid_until - extension.started, context_.options());
         const TimePoint connect_by = extension.requested_at + context_.options().connect_timeout;
         if (!extension.may_shorten)
             round->repeat_until = first_of(end_of(connect_by, extension.patience), extension.valid_until);
@@ -180,6 +190,16 @@ class RoundFactory {
         round->keys = lease.grant;
         round->wait_for = WaitFor::all;
         round->measures_distance = false;
+        return round;
+    }
+
+    /// Asks one node whether a restore is worth trying. It waits for as long as the lease lasts, because a
+    /// second question would only queue behind it.
+    [[nodiscard]] RoundPtr look(Command&& command, const Lease& lease, std::size_t node) const {
+        RoundPtr round = context_.make_round(std::move(command), context_.now(), lease.valid_until());
+        round->keys = lease.grant;
+        round->measures_distance = false;
+        round->ask_only(node);
         return round;
     }
 
@@ -272,20 +292,25 @@ class RoundFactory {
                                            std::int64_t raise_to = 0) const {
         const LockSpec& spec = lease.current_spec();
         const auto build = spec.has_readers() ? reader_hold_command : hold_command;
-        Command command = build(kind, spec, token, ttl, counter_ttl(), lease.ceilings(), exactly, raise_to);
+        const std::int64_t wall_us = context_.clock().wall_us();
+        const auto lead = lead_of(std::max(raise_to, lease.grant->ceiling.confirmed()), wall_us);
+        Command command =
+            build(kind, spec, token, ttl, counter_ttl(wall_us) + lead, lease.ceilings(), exactly, raise_to);
         auto round = patient_round<AnyRound>(std::move(command), patience_for(lease));
         set_key_lifetime(*round, ttl);
         return round;
     }
 
     /// Every extension carries a raise that is pending, because some nodes may have its number already.
+    /// Such a round never shortens, because a late copy would be taken for a repeat of the raise (R75).
     [[nodiscard]] Ref<ExtensionRound> extension_round(const Lease& lease, std::chrono::milliseconds ttl,
-                                                      bool exactly) const {
+                                                      bool shortens) const {
         const std::int64_t raise_to = lease.grant->ceiling.pending();
+        const bool exactly = shortens && raise_to == 0;
         auto round = hold_round<ExtensionRound>(Command::Kind::extend, lease, lease.grant->token, ttl,
                                                 exactly, raise_to);
         round->raise_to = raise_to;
-        round->may_shorten = exactly;
+        round->must_not_run_late = exactly && !lease.spec->is_fenced();
         round->granted_by = lease.grant->summary;
         set_extended(*round, lease.grant);
         return round;

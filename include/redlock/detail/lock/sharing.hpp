@@ -65,6 +65,7 @@ class Sharing {
         RoundPtr round = rounds_.share(*lease);
         const RoundPtr first = round;
         const Verdict verdict = co_await scheduler_.verdict_of(round, nullptr);
+        slot.learn_from(*round->summary);
         Fences fences = agreed_fences(round->ballots, spec.counter_count());
         if (needs_commit(verdict, spec, fences))
             co_await commit_largest(scheduler_, rounds_, *as_reader->spec, lease->grant->token, round, fences,
@@ -130,7 +131,7 @@ class Sharing {
         if (lease->current_spec().only_reads()) co_return Result<void>{};
         co_await scheduler_.connections_until(began + scheduler_.options().connect_timeout, nullptr);
         const RoundPtr round = rounds_.confirm(*lease);
-        round->deadline = first_of(round->deadline, deadline + (scheduler_.now() - began));
+        round->limit = first_of(round->limit, deadline + (scheduler_.now() - began));
         exclude_non_voters(*round);
         bool is_sure = round->tally.pending() == scheduler_.size() && round->raise_to == 0;
         for (std::size_t i = 0; i < scheduler_.size(); ++i)

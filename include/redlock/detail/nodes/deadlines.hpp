@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Fits the deadline of a round to the distance and the health of the nodes (R54).
+// Knows how far away the nodes are, and gives each round the deadline that deadline_of() computes (R54).
 #pragma once
 
 #include <algorithm>
@@ -19,14 +19,12 @@
 #include "redlock/detail/nodes/nodes_events.hpp"
 #include "redlock/detail/nodes/patience.hpp"
 #include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/nodes/round_deadline.hpp"
 #include "redlock/detail/nodes/slow_quorum.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// A call gives its round a limit that allows for the farthest node. The round then waits only as long as the
-/// nearest quorum may need, unless prolong() gives it more time. Once a quorum has answered, the round waits
-/// for the other nodes only as long as healthy nodes need.
 class Deadlines {
    public:
     Deadlines(const Context& context, const std::vector<Node>& nodes, NodesEvents& events)
@@ -65,95 +63,39 @@ class Deadlines {
 
     // ---- for the driver ----------------------------------------------------------------------------
 
-    /// Returns true if the round that has just ended spent much of its time in a queue. The baseline is the
-    /// round trip of the node that decided the round, so it is right for any quorum (R53).
-    [[nodiscard]] bool has_queued() const noexcept { return has_queued_; }
-    void on_answer(std::size_t i, std::chrono::nanoseconds took) noexcept {
-        has_queued_ =
-            took > nodes_[i].round_trip.best() * 3 / 2 + std::chrono::nanoseconds{options().node_timeout} / 8;
-    }
-    void on_timeout(Round& round) noexcept {
-        has_queued_ = true;
+    void on_timeout(Round& round) const noexcept {
         if (round.patience) round.limited_by = limited_by(round);
     }
 
     /// Call it when a node's round trip or connection has changed.
     void on_distance_changed() {
-        const Trips trips = round_trips_of([](std::size_t /*i*/) { return true; });
+        const Trips trips = round_trips();
         if (trips.empty()) return;
         to_quorum_.store(trips[std::min(quorum(), trips.size()) - 1], std::memory_order_relaxed);
         to_farthest_.store(trips[trips.size() - 1], std::memory_order_relaxed);
     }
 
-    /// Call this when the transport has tried to write the round's request. It postpones the deadline by the
-    /// time that this process took until then (R67).
-    ///
-    /// If this process was paused before it created the round, we know only how far the pause overran the
-    /// round's limit. The round then gets that much time to wait, up to one round time.
-    void on_written(Round& round, TimePoint now) {
-        if (round.decided) return;
-        auto own = std::max(time_until(now, round.asked_at), std::chrono::nanoseconds{0});
-        round.held_up += own;
-        if (const auto beyond = time_until(round.asked_at, round.limit); beyond.count() > 0 && round.patience)
-            own += beyond + std::min(beyond, round_time(*round.patience));
-        round.limit = round.limit + own;
-        round.deadline = round.deadline + own;  // the timer is rescheduled only when it fires
-    }
-
-    /// Sets how long the round waits for a quorum. Call this after sending the round, and when a node fails.
-    /// If no quorum is likely to answer, the round waits just long enough to notice a recovery, so only the
-    /// first calls of an outage wait long. Round trips below `least_trip` count as `least_trip`.
-    void wait_for_quorum(Round& round, std::chrono::nanoseconds least_trip = {}) {
-        const bool follows_quorum = round.command.kind() == Command::Kind::commit;
-        if (!may_be_shortened(round) || follows_quorum || round.tally.answered() >= quorum()) return;
+    /// Sets the round's deadline. Call it when the request is written, a node fails, a quorum has answered,
+    /// or the deadline has passed. `now` is the time up to which the replies are read.
+    void update(Round& round, TimePoint now, bool may_start_over) {
+        if (round.decided || !round.continuation) return;
         slow_quorum.forget_if_due(round.started);
-        const auto patience_at = [&](std::chrono::nanoseconds trip) {
-            return round.patience->for_quorum(std::max(trip, least_trip), options());
-        };
-        const Trips trips = round_trips_of([&](std::size_t i) {
+        RoundProgress progress{
+            now, {}, round_trip(), longest_round_trip(), slow_quorum.round_trip(), may_start_over};
+        for (std::size_t i = 0; round.patience && i < nodes_.size(); ++i) {
             const Node& node = nodes_[i];
-            if (round.ballots[i].vote != Vote::pending) return is_answer(round.ballots[i].vote);
-            return !node.in_flight.has_waited(patience_at(node.round_trip.best()), round.started);
-        });
-        auto patience = std::max<std::chrono::nanoseconds>(options().node_timeout, 2 * round_trip());
-        if (trips.size() >= quorum()) patience = patience_at(trips[quorum() - 1]);
-        events_.on_new_deadline(round, first_of(round.limit, round.timed_from() + patience));
-    }
-
-    /// Shortens the deadline to one round time, for an early review. wait_for_quorum() undoes that.
-    void review_early(Round& round) {
-        if (!may_be_shortened(round)) return;
-        events_.on_new_deadline(round,
-                                first_of(round.deadline, round.timed_from() + round_time(*round.patience)));
-    }
-
-    /// Call this at the round's deadline. If no quorum has answered, the round gets the time to repeat its
-    /// request on a new connection, or else the longer timeout that slow_quorum has learned.
-    void prolong(Round& round, TimePoint now) {
-        if (!round.patience || round.arbiter || round.tally.answered() >= quorum()) return;
-        const auto is_repeated = [](const Ballot& ballot) {
-            return ballot.lost_connection && ballot.vote == Vote::pending;
-        };
-        if (round.repeat_until && any_of(round.ballots, is_repeated)) {
-            round.limit = *round.repeat_until + round.held_up;
-            return events_.on_new_deadline(round, round.limit);
+            const Ballot& ballot = round.ballots[i];
+            progress.nodes.push_back({ballot.vote, node.is_up, ballot.lost_connection, node.round_trip.best(),
+                                      node.in_flight.longest_wait(round.started)});
         }
-        slow_quorum.on_late(round, round_trip(), now);
-        if (slow_quorum.round_trip().count() > 0) wait_for_quorum(round, slow_quorum.round_trip());
-    }
-
-    /// Limits the wait for the other nodes once a quorum has answered, which may not decide the round.
-    void wait_for_others(Round& round, TimePoint now) {
-        if (!may_be_shortened(round)) return;
-        const auto enough = std::max<std::chrono::nanoseconds>(
-            round_time(*round.patience), round_trips_per_round * (now - round.timed_from()));
-        events_.on_new_deadline(round, first_of(round.limit, round.timed_from() + enough));
+        events_.on_new_deadline(round, deadline_of(round, progress, options()));
     }
 
     /// Returns advice for the user if connected nodes were too slow for the round, or else an empty string.
     [[nodiscard]] std::string advice_on(const Round& round) const {
         std::size_t answered = round.tally.answered();
         if (round.verdict != Verdict::timed_out || !round.patience || answered >= quorum()) return {};
+        if (round.allowance == Allowance::connections) return {};
         for (std::size_t i = 0; i < context_.size(); ++i) {
             if (round.ballots[i].vote == Vote::timeout && nodes_[i].is_up) ++answered;
         }
@@ -172,18 +114,14 @@ class Deadlines {
     [[nodiscard]] const Options& options() const noexcept { return context_.options(); }
     [[nodiscard]] std::size_t quorum() const noexcept { return quorum_of(context_.size()); }
 
-    [[nodiscard]] bool may_be_shortened(const Round& round) const {
-        return round.patience && !round.decided && round.limit - round.timed_from() > options().node_timeout;
-    }
-
-    /// If the round used up neither its patience nor its limit, wait_for_quorum() assumed an outage.
+    /// If the round used up neither its patience nor its limit, time_for_quorum() assumed an outage.
     [[nodiscard]] LimitedBy limited_by(const Round& round) const noexcept {
         const Patience& patience = *round.patience;
         const auto waited = std::chrono::ceil<std::chrono::milliseconds>(round.deadline - round.timed_from());
         const auto trip = std::max(round_trip(), slow_quorum.round_trip());
         if (waited >= patience.for_quorum(trip, options()))
             return patience.limited_by(waited, trip, options());
-        if (!has_passed(round.limit, round.deadline)) return LimitedBy::outage;
+        if (!has_passed(round.limit + round.held_up, round.deadline)) return LimitedBy::outage;
         const bool is_waiter = patience.uses_long_timeout && round.command.kind() != Command::Kind::extend;
         return is_waiter ? LimitedBy::wait : LimitedBy::call;
     }
@@ -202,13 +140,11 @@ class Deadlines {
         return "";
     }
 
-    /// Returns the round trips of the connected nodes that `counts` accepts, the shortest first.
-    template <class Predicate>
-    [[nodiscard]] Trips round_trips_of(const Predicate& counts) const {
+    /// Returns the round trips of the connected nodes, the shortest first.
+    [[nodiscard]] Trips round_trips() const {
         Trips trips;
-        for (std::size_t i = 0; i < context_.size(); ++i) {
-            const Node& node = nodes_[i];
-            if (node.is_up && counts(i)) trips.push_back(node.round_trip.best());
+        for (const Node& node : nodes_) {
+            if (node.is_up) trips.push_back(node.round_trip.best());
         }
         sort_few(trips);
         return trips;
@@ -219,7 +155,6 @@ class Deadlines {
     NodesEvents& events_;
     std::atomic<std::chrono::nanoseconds> to_quorum_{};
     std::atomic<std::chrono::nanoseconds> to_farthest_{};
-    bool has_queued_ = false;
 };
 
 }}}  // namespace redlock::detail

@@ -20,7 +20,7 @@ class DataEpoch {
    public:
     [[nodiscard]] std::uint64_t next_number() noexcept { return ++last_; }
     [[nodiscard]] bool covers(std::uint64_t number) const noexcept { return number > suspected_up_to_; }
-    [[nodiscard]] std::uint64_t suspicions() const noexcept { return suspicions_; }
+    [[nodiscard]] std::uint32_t suspicions() const noexcept { return suspicions_; }
 
     void suspect() noexcept {
         suspected_up_to_ = last_;
@@ -30,7 +30,7 @@ class DataEpoch {
    private:
     std::uint64_t last_ = 0;
     std::uint64_t suspected_up_to_ = 0;
-    std::uint64_t suspicions_ = 0;
+    std::uint32_t suspicions_ = 0;
 };
 
 /// Every answer to an acquire, an extension or a restore counts, however late it is. Driver only.

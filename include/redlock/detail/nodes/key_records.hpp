@@ -18,6 +18,15 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
+/// How long a round waited for the answer that decided it. The AdmissionWindow learns from that (R53).
+struct Latency {
+    std::chrono::nanoseconds took{0};
+    bool is_slow = true;  ///< far above that node's round trip, or the round has timed out
+    /// How long the request has waited in line, if the node worked through our earlier ones meanwhile. A long
+    /// route or a slow disk delays them all alike, and leaves this empty.
+    std::optional<std::chrono::nanoseconds> queued{};
+};
+
 /// The part of a round that is kept after its end.
 struct RoundSummary final : Counted {
     explicit RoundSummary(std::size_t node_count) : ballots(node_count) {}
@@ -25,6 +34,7 @@ struct RoundSummary final : Counted {
     Ballots ballots;
     std::chrono::milliseconds ttl{0};   ///< what the round asked for
     std::chrono::nanoseconds drift{0};  ///< how far the clocks may differ by the end of that ttl
+    std::optional<Latency> latency;     ///< empty if the round has measured nothing
 };
 
 /// A node's current or most recent connection.

@@ -60,6 +60,7 @@ class Node {
     Eligibility eligibility;
     ClockWatch clock_watch;
     RoundTrip round_trip;
+    Batches batches;
     DataEpoch data_epoch;
     /// Another node leads to the same server. This one gets no more requests and disconnects when idle (R24).
     bool is_duplicate = false;
@@ -90,6 +91,7 @@ class Node {
     /// Sends the round, queues it for the next connection, or records why the node cannot vote.
     void offer(const RoundPtr& round) {
         round->ballots[index_].clock_jumped = clock_watch.jumped();
+        round->ballots[index_].is_awaited = true;
         if ((!is_up || round->silence_limit.count() > 0) && round->reconnect_within.count() > 0)
             transport().shorten_backoff(index_, round->reconnect_within);
         const Sent state = is_up && round->traits().goes_alone ? Sent::accepted : ensure_connected();
@@ -99,6 +101,7 @@ class Node {
             return fail(round, transport().fault(index_));
         }
         if (!has_room_for(*round)) return fail(round, backlog_full);
+        if (round->is_reopened()) (must_wait ? unsent : in_flight).on_asked_again(context_.now());
         if (must_wait) return unsent.push(round);
         send(round);
     }
@@ -130,6 +133,12 @@ class Node {
         // Without a run ID we cannot kill the old connection, so a shortening might run after an extension.
         if (in_flight.empty() || (in_flight.has_shortening() && eligibility.server() == 0)) return;
         transport().limit_silence(index_, std::max(longest, 2 * round_trip.best()));
+    }
+
+    /// A node that is only slow keeps its connection, because a login would queue there too.
+    void limit_silence_for(const Round& round) {
+        if (round.silence_limit.count() > 0)
+            limit_silence(std::max(round.silence_limit, 2 * batches.last_wait()));
     }
 
     /// Returns the failure that an acquire would get now, or Vote::pending. Call ensure_connected() first.
@@ -344,7 +353,7 @@ class Node {
         round->ballots[index_].server = eligibility.server();
         if (by_text) round->ballots[index_].knows_script = false;
         expect_reply(round);
-        if (round->silence_limit.count() > 0) limit_silence(round->silence_limit);
+        limit_silence_for(*round);
         NativeRelease& native = forms_.native_release;
         if (native.begin_trial(round->command)) send_own(native.replacement_of(round->command));
         owner_.on_sent(index_, *round);
@@ -439,10 +448,13 @@ class Node {
         // Read the reply now: what follows may end the connection, which frees the reply.
         const bool is_contradicted = is_contradiction(reply) && !round->traits().may_be_refused;
         if (forms_.asks_for_text(reply) && resend_with_text(round)) return;
+        note_ack(*round, answer);
 
         if (round->traits().is_release) forms_.native_release.on_answer(round->command, answer.vote);
         if (reporter && !is_contradicted) reporter->on_answer(*round, answer);
         apply_quarantine(*round, eligibility, context_.clock(), answer);
+        round->ballots[index_].clock_jumped = clock_watch.jumped();
+        round->ballots[index_].suspicions = data_epoch.suspicions();
         apply_clock_jump(*round, index_, clock_watch, answer);
         apply_repeat(*round, index_, answer);
         owner_.on_answer(index_, round, answer);
@@ -468,6 +480,10 @@ class Node {
         if (may_have_run && !arrived_by_) arrived_by_ = context_.now();
         if (may_have_run) until = *arrived_by_ + round.key_lifetime_after(answer, options());
         round.keys->on_answered(index_, until);
+    }
+
+    void note_ack(const Round& round, const Ballot& answer) {
+        if (!round.keys || round.key_lifetime.count() == 0) return;
         if (answer.vote != Vote::granted) return round.keys->acks.on_no(index_, round.started);
         std::span<const std::int64_t> drawn;
         if (round.command.kind() == Command::Kind::acquire) drawn = answer.values;

@@ -43,7 +43,7 @@ class Nodes final : private NodeOwner {
     Nodes& operator=(const Nodes&) = delete;
 
     /// True if our own background work may be queueing at the nodes. Slow answers then do not raise a round
-    /// trip, or the AdmissionWindow would take its own queue for distance and keep growing (R53).
+    /// trip, or the AdmissionWindow would take its own queue for distance and keep widening (R53).
     bool has_own_queue = false;
 
     [[nodiscard]] Node& operator[](std::size_t i) noexcept { return nodes_[i]; }
@@ -54,11 +54,11 @@ class Nodes final : private NodeOwner {
     // ---- rounds ------------------------------------------------------------------------------------
 
     void send(const RoundPtr& round) {
-        round->limit = round->deadline;
-        if (round->continuation) unwritten_.push_back(round);
+        const bool asks_few = round->tally.answered() >= round->tally.quorum();  // it has skipped the others
+        if (asks_few && round->allowance == Allowance::fitted) round->allowance = Allowance::whole;
+        if (round->continuation && !round->is_reopened()) unwritten_.push_back(round);
         if (round->arbiter) return nodes_[*round->arbiter].offer(round);
         offer_to_all(round);
-        deadlines_.wait_for_quorum(*round);
     }
 
     /// If an awaited round is unwritten, flushes the transport and returns the time after the flush.
@@ -66,20 +66,23 @@ class Nodes final : private NodeOwner {
         if (unwritten_.empty()) return std::nullopt;
         context_.transport().flush();
         const TimePoint now = context_.now();
-        for (const RoundPtr& round : unwritten_) deadlines_.on_written(*round, now);
+        for (const RoundPtr& round : unwritten_) {
+            if (round->decided) continue;
+            round->written_at = now;
+            round->held_up += std::max(time_until(now, round->asked_at), std::chrono::nanoseconds{0});
+            update_deadline(*round);
+        }
         unwritten_.clear();
         return now;
     }
 
     /// Call this if the round still lacks votes at its deadline. It may give the round a later deadline.
     void on_due(Round& round) {
-        if (round.is_interrupted_acquire()) {
-            const bool has_time = round.age(read_until_) < context_.options().connect_timeout;
-            if (has_time && try_reconnect(round)) return;  // a new attempt is quicker (R9)
-            deadlines_.wait_for_quorum(round);
-            if (!has_passed(round.deadline, read_until_)) return;
-        }
-        deadlines_.prolong(round, read_until_);
+        const bool may_start_over = round.is_interrupted_acquire() &&
+                                    round.age(read_until_) < context_.options().connect_timeout &&
+                                    try_reconnect(round);
+        if (!may_start_over) deadlines_.slow_quorum.on_late(round, deadlines_.round_trip(), read_until_);
+        deadlines_.update(round, read_until_, may_start_over);
     }
 
     /// The round has its verdict. After a timeout, the missing votes become Vote::timeout.
@@ -95,6 +98,7 @@ class Nodes final : private NodeOwner {
         }
         if (round.verdict != Verdict::timed_out) return;
         deadlines_.on_timeout(round);
+        round.summary->latency.emplace();
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
             if (round.ballots[i].vote != Vote::pending) continue;
             round.set_vote(i, Vote::timeout);
@@ -278,7 +282,8 @@ class Nodes final : private NodeOwner {
         ballot.latency = std::chrono::duration_cast<std::chrono::microseconds>(latency);
         const bool was_awaited =
             round->decided ? round->verdict == Verdict::timed_out : round->continuation != nullptr;
-        deadlines_.on_answer(i, awake_at_ - round->asked_at);
+        const bool has_queued = nodes_[i].batches.note(round->asked_at, awake_at_);
+        if (!round->decided) round->summary->latency = latency_of(*round, i, has_queued);
         if (nodes_[i].round_trip.note(round->asked_at, awake_at_,
                                       was_awaited && !has_own_queue && round->measures_distance))
             deadlines_.on_distance_changed();
@@ -318,6 +323,22 @@ class Nodes final : private NodeOwner {
 
     // ---- counting votes ----------------------------------------------------------------------------
 
+    /// The baseline is the round trip of the node that has answered, so it is right for any quorum (R53).
+    [[nodiscard]] std::optional<Latency> latency_of(const Round& round, std::size_t i,
+                                                    bool has_queued) const {
+        if (round.ballots[i].is_asked_again || round.ballots[i].lost_connection) return std::nullopt;
+        const std::chrono::nanoseconds took = awake_at_ - round.asked_at;
+        const std::chrono::nanoseconds slack = std::chrono::nanoseconds{context_.options().node_timeout} / 8;
+        const RoundTrip& trip = nodes_[i].round_trip;
+        Latency latency{took, took > trip.best() * 3 / 2 + slack};
+        if (has_queued) latency.queued = took - trip.least() * 3 / 2;
+        return latency;
+    }
+
+    void update_deadline(Round& round) {
+        deadlines_.update(round, read_until_, round.is_interrupted_acquire());
+    }
+
     template <class Predicate>
     [[nodiscard]] bool has_quorum(const Predicate& holds) const {
         return count_if(nodes_, holds) >= quorum_of(nodes_.size());
@@ -346,7 +367,11 @@ class Nodes final : private NodeOwner {
 
     void offer_to_all(const RoundPtr& round) {
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
-            if (round->ballots[i].vote == Vote::pending) nodes_[i].offer(round);
+            if (round->ballots[i].is_awaited) {
+                if (round->is_reopened()) nodes_[i].limit_silence_for(*round);
+            } else if (round->ballots[i].vote == Vote::pending) {
+                nodes_[i].offer(round);
+            }
         }
         conclude(*round);
     }
@@ -354,6 +379,7 @@ class Nodes final : private NodeOwner {
     void record(std::size_t i, const RoundPtr& round, Vote vote, std::string_view text) {
         Ballot& ballot = round->ballots[i];
         const Vote before = std::exchange(ballot.vote, vote);
+        ballot.is_awaited = false;
         const bool is_first = before == Vote::pending;  // a release may be sent, and answered, again
         if (ballot.text != text) ballot.text = text;    // both are usually empty
         if (round->decided && nodes_[i].reporter) nodes_[i].reporter->on_late_vote(*round, before);
@@ -361,14 +387,11 @@ class Nodes final : private NodeOwner {
         deadlines_.slow_quorum.on_vote(*round, awake_at_);
         if (round->decided || !is_first) return;
         round->tally.count(vote);
-        if (is_answer(vote) && round->tally.answered() == round->tally.quorum())
-            deadlines_.wait_for_others(*round, awake_at_);
+        const bool completes_quorum = is_answer(vote) && round->tally.answered() == round->tally.quorum();
+        if (completes_quorum) round->quorum_took = awake_at_ - round->timed_from();
         if (round->arbiter) return follow_arbiter(round, vote);
-        if (!is_answer(vote)) {
-            deadlines_.wait_for_quorum(*round);
-            if (round->is_interrupted_acquire()) deadlines_.review_early(*round);
-        }
         conclude(*round);
+        if (completes_quorum || !is_answer(vote)) update_deadline(*round);
     }
 
     /// The arbiter has voted. Unless it said no, the other nodes are asked next.
@@ -383,12 +406,19 @@ class Nodes final : private NodeOwner {
 
     /// Decides the round if its votes suffice (R5).
     void conclude(Round& round) {
+        if (round.tally.has_quorum() && round.command.kind() == Command::Kind::extend) {
+            for (std::size_t i = 0; i < nodes_.size(); ++i)
+                withdraw_if_stale(round, i, nodes_[i].data_epoch, nodes_[i].clock_watch);
+        }
         const bool lacks_votes = round.tally.pending() > 0;
         switch (round.wait_for) {
             case WaitFor::quorum: break;
             case WaitFor::quorum_or_denial:
                 if (round.tally.has_quorum()) break;
                 if (round.tally.may_reach_quorum() || round.tally.may_be_denied()) return;
+                break;
+            case WaitFor::quorum_either_way:
+                if (lacks_votes && !round.tally.has_quorum() && !round.tally.is_denied()) return;
                 break;
             case WaitFor::holder_or_split:
                 if (lacks_votes && may_be_split(round)) return wait_unless_hung(round);

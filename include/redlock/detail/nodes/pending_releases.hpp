@@ -12,6 +12,7 @@
 #include "redlock/detail/base/as_size.hpp"
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/clock_base.hpp"
+#include "redlock/detail/base/growing_delay.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/base/timers.hpp"
@@ -60,17 +61,16 @@ class PendingReleases {
     /// The rest follow once the node has confirmed that one.
     [[nodiscard]] std::size_t sendable() const noexcept {
         if (repeat_at_) return 0;
-        return pause_.count() > 0 ? std::min<std::size_t>(1, load().count) : load().count;
+        return refusals_ > 0 ? std::min<std::size_t>(1, load().count) : load().count;
     }
 
     /// Starts a pause after the node refused a release. The pause doubles each time, up to `pause_max`.
     void on_refused(const ClockBase& clock, std::chrono::nanoseconds pause_max) {
         if (empty() || repeat_at_) return;
-        pause_ = std::clamp<std::chrono::nanoseconds>(2 * pause_, pause_min, std::max(pause_min, pause_max));
-        repeat_at_ = clock.now() + pause_;
+        repeat_at_ = clock.now() + GrowingDelay{pause_min, std::max(pause_min, pause_max)}.after(refusals_++);
     }
 
-    void on_confirmed() noexcept { pause_ = {}; }
+    void on_confirmed() noexcept { refusals_ = 0; }
 
     void on_connection_changed() noexcept { repeat_at_.reset(); }
 
@@ -141,7 +141,7 @@ class PendingReleases {
     Load urgent_load_;
     RequestQueue dormant_;
     std::uint64_t random_ = 0;
-    std::chrono::nanoseconds pause_{0};   ///< the last pause; 0 once the node confirms a release
+    std::uint32_t refusals_ = 0;          ///< the pauses since the node last confirmed a release
     std::optional<TimePoint> repeat_at_;  ///< the end of the pause
 };
 

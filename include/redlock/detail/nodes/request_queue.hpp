@@ -2,9 +2,11 @@
 // A queue of the rounds that one node was sent, or is about to be sent.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <cstddef>
+#include <optional>
 #include <utility>
 
 #include "redlock/detail/base/assert.hpp"
@@ -36,20 +38,25 @@ class RequestQueue {
     [[nodiscard]] bool empty() const noexcept { return rounds_.empty(); }
     [[nodiscard]] const Load& releases() const noexcept { return loads_[1]; }
     [[nodiscard]] const Load& others() const noexcept { return loads_[0]; }
+    /// Returns true if a request has Round::must_not_run_late.
     [[nodiscard]] bool has_shortening() const noexcept { return shortenings_ > 0; }
 
-    /// Returns true if the oldest request with CommandTraits::holds_keys has waited for `time` by `now`.
-    [[nodiscard]] bool has_waited(std::chrono::nanoseconds time, TimePoint now) const {
-        if (others().count == 0) return false;
-        for (std::size_t i = 0; i < rounds_.size(); ++i) {
-            const Round& round = *rounds_[i];
-            if (!round.traits().holds_keys) continue;
-            REDLOCK_MARK("request_younger_than_round",
-                         now - round.started >= time && now - round.asked_at < time);
-            return round.age(now) >= time;
-        }
-        return false;
+    /// Returns how long the oldest request with CommandTraits::holds_keys has waited by `now`, if any.
+    [[nodiscard]] std::chrono::nanoseconds longest_wait(TimePoint now) const {
+        const Round* const round = oldest_for_keys();
+        if (round == nullptr) return std::chrono::nanoseconds::min();
+        REDLOCK_MARK("request_younger_than_round",
+                     now - round->started > 2 * (now - round->asked_at) && has_passed(round->asked_at, now));
+        if (!round->is_reopened() || !asked_again_at_) return round->age(now);
+        return std::min(round->age(now), now - *asked_again_at_);
     }
+
+    [[nodiscard]] bool has_waited(std::chrono::nanoseconds time, TimePoint now) const {
+        return longest_wait(now) >= time;
+    }
+
+    /// The request of a reopened round is younger than the round.
+    void on_asked_again(TimePoint now) noexcept { asked_again_at_ = now; }
 
     [[nodiscard]] bool has(const Round& round) const noexcept {
         for (std::size_t i = 0; i < rounds_.size(); ++i) {
@@ -61,7 +68,7 @@ class RequestQueue {
     void push(RoundPtr round) {
         Load& load = loads_[round->traits().is_release ? 1 : 0];
         const std::size_t bytes = round->command.bytes().size();
-        if (round->may_shorten) ++shortenings_;
+        if (round->must_not_run_late) ++shortenings_;
         rounds_.push_back(std::move(round));
         load = load + Load{1, bytes};
     }
@@ -74,7 +81,7 @@ class RequestQueue {
         RoundPtr round = rounds_.pop_front();
         Load& load = loads_[round->traits().is_release ? 1 : 0];
         --load.count;
-        if (round->may_shorten) --shortenings_;
+        if (round->must_not_run_late) --shortenings_;
         load.bytes -= round->command.bytes().size();
         REDLOCK_ASSERT(releases().count + others().count == rounds_.size());
         REDLOCK_ASSERT(load.count > 0 || load.bytes == 0);
@@ -84,9 +91,17 @@ class RequestQueue {
     [[nodiscard]] RequestQueue take_all() { return std::exchange(*this, RequestQueue{}); }
 
    private:
+    [[nodiscard]] const Round* oldest_for_keys() const noexcept {
+        for (std::size_t i = 0; others().count != 0 && i < rounds_.size(); ++i) {
+            if (rounds_[i]->traits().holds_keys) return rounds_[i].get();
+        }
+        return nullptr;
+    }
+
     Ring<RoundPtr> rounds_;
     std::array<Load, 2> loads_;  ///< [0] counts other requests, [1] releases
     std::size_t shortenings_ = 0;
+    std::optional<TimePoint> asked_again_at_;
 };
 
 }}}  // namespace redlock::detail

@@ -17,6 +17,7 @@
 #include "redlock/detail/base/timers.hpp"
 #include "redlock/detail/nodes/key_records.hpp"
 #include "redlock/detail/nodes/patience.hpp"
+#include "redlock/detail/nodes/round_deadline.hpp"
 #include "redlock/detail/protocol/command.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reply.hpp"
@@ -106,33 +107,25 @@ enum class IfUnconnected : std::uint8_t {
 
 /// Which votes decide a round before its deadline.
 enum class WaitFor : std::uint8_t {
-    quorum,            ///< a quorum has said yes, or no longer can (R5)
-    quorum_or_denial,  ///< if no quorum can say yes, it also waits for a quorum's no (R11)
-    holder_or_split,   ///< if it is denied, it also waits until the votes show a holder or a split (R39)
-    all,               ///< every node has voted
-    all_but_hung,      ///< like `all`, but a quorum's answers suffice if the others were hung at the start
+    quorum,             ///< a quorum has said yes, or no longer can (R5)
+    quorum_or_denial,   ///< if no quorum can say yes, it also waits for a quorum's no (R11)
+    quorum_either_way,  ///< a quorum has said yes or no, or every node has voted; see Round::reopen()
+    holder_or_split,    ///< if it is denied, it also waits until the votes show a holder or a split (R39)
+    all,                ///< every node has voted
+    all_but_hung,       ///< like `all`, but a quorum's answers suffice if the others were hung at the start
 };
 
 /// One command sent to all nodes. Late votes still go into the ballots, but do not change the verdict.
-struct Round : Suspended {
+struct Round : Suspended, RoundTiming {
     Round(Command&& what, std::size_t node_count, TimePoint start, TimePoint until)
         : Suspended{until, Suspended::Kind::round},
-          started{start},
+          RoundTiming{start, until},
           asked_at{start},
           tally{node_count},
           summary{make_ref<RoundSummary>(node_count)},
           command{std::move(what)} {}
 
-    TimePoint started;
     TimePoint asked_at;  ///< later than `started` if an arbiter or an earlier round came first
-    /// How long this process took to write the request. That time does not count against the nodes (R67).
-    std::chrono::nanoseconds held_up{0};
-    /// If this is set, Deadlines may shorten the wait. `limit` keeps the deadline that the call has set.
-    std::optional<Patience> patience;
-    TimePoint limit{};
-    /// Set if the request is safe to run twice. If a node's connection ends, the request is resent, and the
-    /// round may wait for the new connection until this time (R9).
-    std::optional<TimePoint> repeat_until;
     Tally tally;
     const Ref<RoundSummary> summary;
     Ballots& ballots = summary->ballots;
@@ -143,7 +136,8 @@ struct Round : Suspended {
     std::optional<std::size_t> arbiter;  ///< the node to ask first; if empty, all are asked at once
     /// False if a whole fleet sends such rounds at once, so that their latency is mostly queueing.
     bool measures_distance = true;
-    bool may_shorten = false;  ///< the round may shorten a ttl, so it must not run after a later extension
+    /// The round may shorten a ttl, and no counter keeps it from running after a later extension (R75).
+    bool must_not_run_late = false;
 
     Ref<KeyRecords> keys;                      ///< the keys that the round creates, extends or deletes
     std::chrono::nanoseconds key_lifetime{0};  ///< how long the keys last at least, once the command runs
@@ -166,8 +160,6 @@ struct Round : Suspended {
     [[nodiscard]] std::chrono::nanoseconds age(TimePoint now) const noexcept {
         return now - asked_at - held_up;
     }
-    /// Returns the time from which the round's timeout counts.
-    [[nodiscard]] TimePoint timed_from() const noexcept { return started + held_up; }
 
     [[nodiscard]] bool lost_connection() const {
         return any_of(ballots, [](const Ballot& ballot) { return ballot.lost_connection; });
@@ -186,6 +178,50 @@ struct Round : Suspended {
 
     /// Leaves a node out of the round. The node counts as a no, so that it is not mistaken for a failed node.
     void skip(std::size_t node) { set_vote(node, Vote::denied); }
+
+    void ask_only(std::size_t node) {
+        wait_for = WaitFor::all;
+        for (std::size_t other = 0; other < ballots.size(); ++other) {
+            if (other != node) skip(other);
+        }
+    }
+
+    /// Returns true if the round has ended without a quorum's yes or no, and a node still owes its answer.
+    [[nodiscard]] bool is_unanswered() const {
+        return verdict != Verdict::success && !tally.is_denied() &&
+               any_of(ballots, [](const Ballot& ballot) { return ballot.is_awaited; });
+    }
+
+    /// Takes the verdict back, so that the round can be awaited again, until `until`. Each yes stands, and so
+    /// does each request without an answer. The other nodes are asked again (R76). Driver only.
+    void reopen(TimePoint until) {
+        REDLOCK_ASSERT(decided && is_unanswered());
+        tally = Tally{ballots.size()};
+        for (Ballot& ballot : ballots) {
+            if (ballot.is_awaited) {
+                ballot.vote = Vote::pending;
+            } else if (ballot.vote == Vote::granted) {
+                tally.count(ballot.vote);
+            } else {
+                ballot = {.is_asked_again = true};
+            }
+        }
+        decided = is_submitted = false;
+        wait_for = WaitFor::quorum_either_way;
+        if_unconnected = IfUnconnected::send;
+        measures_distance = false;
+        patience.reset();
+        allowance = Allowance::whole;
+        end_by(until);
+    }
+
+    [[nodiscard]] bool is_reopened() const noexcept { return wait_for == WaitFor::quorum_either_way; }
+
+    /// Sets the limit of a reopened round, so that its deadline is `until`.
+    void end_by(TimePoint until) noexcept {
+        limit = until + -held_up;
+        deadline = until;
+    }
 
     /// Frees the ballots' values. Call this if `summary` is kept only for its votes.
     void forget_values() noexcept {

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// Measures how far away a node is.
+// Measures how far away a node is, and whether requests queue there.
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 
 #include "redlock/detail/base/time_point.hpp"
@@ -13,9 +14,11 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// that do not overlap, so a stall counts once, however many requests it delays.
 class RoundTrip {
    public:
-    explicit RoundTrip(std::chrono::nanoseconds at_login = {}) noexcept : best_{at_login} {}
+    explicit RoundTrip(std::chrono::nanoseconds at_login = {}) noexcept : best_{at_login}, least_{at_login} {}
 
     [[nodiscard]] std::chrono::nanoseconds best() const noexcept { return best_; }
+    /// Returns the best round trip since the login. A queue that grows slowly raises best(), but not this.
+    [[nodiscard]] std::chrono::nanoseconds least() const noexcept { return least_; }
 
     /// Records an answer, and returns true if best() may have changed. `is_exact` is false if `answered` is
     /// only an upper bound, for example because no call was waiting and the answer may have been read late.
@@ -34,14 +37,35 @@ class RoundTrip {
     static constexpr int slower_to_rise = 4;
 
     bool set(std::chrono::nanoseconds best) noexcept {
+        const std::chrono::nanoseconds least = least_.count() == 0 ? best : std::min(least_, best);
         *this = RoundTrip{best};
+        least_ = least;
         return true;
     }
 
     std::chrono::nanoseconds best_;
+    std::chrono::nanoseconds least_;
     std::chrono::nanoseconds best_of_slower_ = std::chrono::nanoseconds::max();
     int slower_ = 0;
     TimePoint last_answered_{};  ///< the end of the last slower round trip that counted
+};
+
+/// When a node's latest batches of answers arrived. A request waits for the batch that the node is working
+/// on, and then for its own. It has *queued* if it waited for more.
+class Batches {
+   public:
+    /// Records an answer, and returns true if its request has queued.
+    [[nodiscard]] bool note(TimePoint asked, TimePoint answered) noexcept {
+        if (answered != latest_[0]) latest_ = {answered, latest_[0], latest_[1]};
+        last_wait_ = answered - asked;
+        return latest_[2].reading(0) > asked.reading(0);
+    }
+
+    [[nodiscard]] std::chrono::nanoseconds last_wait() const noexcept { return last_wait_; }
+
+   private:
+    std::array<TimePoint, 3> latest_{};
+    std::chrono::nanoseconds last_wait_{0};
 };
 
 }}}  // namespace redlock::detail

@@ -32,9 +32,9 @@ class SlowQuorumEstimate {
     /// Returns true while a late round is tracked. A driver must keep reading then, to time the replies.
     [[nodiscard]] bool awaits_answers() const noexcept { return round_ != nullptr; }
 
-    /// The round has no quorum by its usual deadline. `best` is the best recent round trip to a quorum.
+    /// The round is undecided at its deadline. `best` is the best recent round trip to a quorum.
     void on_late(Round& round, std::chrono::nanoseconds best, TimePoint now) {
-        if (round_ || !is_of_call(round)) return;
+        if (round_ || !is_of_call(round) || round.tally.answered() >= round.tally.quorum()) return;
         if (round.age(now) < context_.options().node_timeout / 2) return;  // the call allowed too little time
         usual_ = patience_at(best);
         if (patience_at(usual_) == usual_) return;  // the timeout is fixed, or at its maximum
@@ -58,6 +58,7 @@ class SlowQuorumEstimate {
 
    private:
     [[nodiscard]] static bool is_of_call(const Round& round) noexcept {
+        if (!round.patience || round.arbiter || round.allowance == Allowance::connections) return false;
         return round.measures_distance &&
                (!round.patience->uses_long_timeout || round.command.kind() != Command::Kind::extend);
     }

@@ -27,13 +27,25 @@ inline void apply_quarantine(const Round& round, const Eligibility& eligibility,
 /// last extended. A no still counts, because the key is gone (R35).
 inline void apply_clock_jump(const Round& round, std::size_t node, const ClockWatch& clock_watch,
                              Ballot& answer) {
-    round.ballots[node].clock_jumped = clock_watch.jumped();
     if (!round.granted_by || answer.vote != Vote::granted) return;
     const RoundSummary& granted =
         round.keys->last_extension ? *round.keys->last_extension : *round.granted_by;
     if (clock_watch.jumped() - granted.ballots[node].clock_jumped <= granted.drift) return;
-    answer.vote = Vote::refused;
     answer.text = describe_jump(clock_watch.last_jump()->by, clock_watch.last_jump()->is_of_another_server);
+    answer.vote = Vote::refused;
+}
+
+/// Withdraws a yes to an extension if its node has since been suspected, or its clock has jumped (R76).
+inline void withdraw_if_stale(Round& round, std::size_t node, const DataEpoch& data_epoch,
+                              const ClockWatch& clock_watch) {
+    Ballot& ballot = round.ballots[node];
+    if (ballot.vote != Vote::granted) return;
+    apply_clock_jump(round, node, clock_watch, ballot);
+    if (ballot.suspicions != data_epoch.suspicions()) {
+        ballot.text = "it may have lost its data since it said yes";
+        ballot.vote = Vote::refused;
+    }
+    if (ballot.vote != Vote::granted) round.tally.withdraw_yes();
 }
 
 /// A no to a repeated release does not count, because the first copy may have deleted the keys (R9).

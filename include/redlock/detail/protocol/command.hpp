@@ -46,7 +46,8 @@ class Command {
         share,
         vacancies,
         will,
-        watch
+        watch,
+        look
     };
 
     /// If `script` is set, the request is an EVALSHA of it.
@@ -134,7 +135,7 @@ struct CommandTraits {
 };
 
 /// Has one row per kind, in the order of Command::Kind.
-inline constexpr std::array<CommandTraits, 18> command_traits{{
+inline constexpr std::array<CommandTraits, 19> command_traits{{
     {.kind = Command::Kind::acquire,
      .reply = ReplyForm::grant,
      .holds_keys = true,
@@ -158,6 +159,7 @@ inline constexpr std::array<CommandTraits, 18> command_traits{{
     {.kind = Command::Kind::vacancies, .reply = ReplyForm::grant, .obeys_quarantine = true},
     {.kind = Command::Kind::will, .reply = ReplyForm::grant, .holds_keys = true, .may_run_late = true},
     {.kind = Command::Kind::watch, .is_always_answered = true, .goes_alone = true},
+    {.kind = Command::Kind::look, .reply = ReplyForm::grant, .makes_keys = true},
 }};
 
 static_assert([] {
@@ -216,6 +218,18 @@ struct FenceRequest {
 [[nodiscard]] inline Command probe_command(const LockSpec& spec) {
     RequestWriter writer = begin_script(acquire_script, spec, {});
     return {Command::Kind::probe, std::move(writer), &acquire_script};
+}
+
+/// Like probe_command() for one resource, but a node in quarantine answers too, as it does to a restore.
+[[nodiscard]] inline Command look_command(const std::string& resource) {
+    return {Command::Kind::look, begin_script(acquire_script, LockSpec{{resource}}, {}), &acquire_script};
+}
+
+/// Asks whether a node accepts new keys. If the resource is free, an unused token has it for a millisecond.
+[[nodiscard]] inline Command write_test_command(const std::string& resource, const Token& unused) {
+    RequestWriter writer;
+    writer.arg("SET").secret(resource).secret(unused.str()).arg("NX").arg("PX").arg("1");
+    return {Command::Kind::look, std::move(writer)};
 }
 
 [[nodiscard]] inline Command adopt_command(const LockSpec& spec, const Token& token,

@@ -25,6 +25,14 @@ inline constexpr std::chrono::milliseconds counter_margin{1000};
     return fence_ttl + period - wall % period % step;
 }
 
+/// Returns how long the clock needs to reach a raised ceiling. One number serves all resources of a lock, so
+/// a raise can take a counter far ahead, and its tokens would fall if it expired sooner.
+[[nodiscard]] constexpr std::chrono::milliseconds lead_of(std::int64_t ceiling,
+                                                          std::int64_t wall_us) noexcept {
+    return std::chrono::milliseconds{std::max<std::int64_t>(ceiling - std::max<std::int64_t>(wall_us, 0), 0) /
+                                     1000};
+}
+
 /// Returns the counters' ttl in a request for a lease of `ttl`.
 [[nodiscard]] constexpr std::chrono::milliseconds outliving(std::chrono::milliseconds ttl,
                                                             std::chrono::milliseconds fence_ttl) noexcept {

@@ -87,6 +87,11 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return error.starts_with("WRONGTYPE") || error.starts_with("ERR Key should be of string type");
 }
 
+/// Returns true if the node may well accept the same request for other keys.
+[[nodiscard]] inline bool is_about_keys(std::string_view error) {
+    return has_code(error, "FOREIGN") || has_code(error, "WRONGTYPE") || has_code(error, "NOPERM");
+}
+
 /// Some managed services forbid TIME in scripts. Their error names no command, so we add no_time_in_scripts.
 [[nodiscard]] inline bool is_forbidden_in_scripts(std::string_view error) noexcept {
     return error.find("not allowed from script") != std::string_view::npos;

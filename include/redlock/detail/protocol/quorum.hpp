@@ -64,6 +64,12 @@ class Tally {
         if (vote == Vote::denied || vote == Vote::absent) ++denied_;
     }
 
+    /// Turns a yes into a failure.
+    constexpr void withdraw_yes() noexcept {
+        REDLOCK_ASSERT(granted_ > 0);
+        --granted_;
+    }
+
     [[nodiscard]] constexpr bool has_quorum() const noexcept { return granted_ >= quorum_; }
     [[nodiscard]] constexpr bool is_denied() const noexcept { return denied_ >= quorum_; }
     [[nodiscard]] constexpr bool may_reach_quorum() const noexcept { return granted_ + pending_ >= quorum_; }

@@ -103,6 +103,9 @@ struct Ballot {
     Cause cause = Cause::other;
     bool knows_script = true;      ///< false once the script's text had to be sent
     bool lost_connection = false;  ///< the request was in flight at a disconnect, so it may have run (R9)
+    bool is_awaited = false;  ///< the node has the request or will get it, even if the round has timed out
+    bool is_asked_again = false;   ///< see Round::reopen()
+    std::uint32_t suspicions = 0;  ///< DataEpoch::suspicions() when the node answered
     std::uint64_t server = 0;      ///< the server that was asked, see server_of(); 0 if none or unknown
     std::chrono::microseconds latency{0};
     /// ClockWatch::jumped() when the node answered or, until then, when it was asked (R35).

@@ -5,11 +5,11 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <new>
 #include <optional>
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/growing_delay.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/scope_exit.hpp"
 #include "redlock/detail/base/time_point.hpp"
@@ -17,7 +17,6 @@
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/protocol/reader_commands.hpp"
 #include "redlock/detail/renewal/renewer.hpp"
-#include "redlock/detail/renewal/repair_pace.hpp"
 #include "redlock/detail/renewal/repairer.hpp"
 #include "redlock/task.hpp"
 
@@ -52,27 +51,59 @@ class NodeWatch {
         }
     }
 
-    /// Call it when a node is suspected or reachable again. Only leases that it may lack are repaired.
-    void on_node_needs_check(std::size_t i) noexcept try {
-        if (!states_[i].has_repair_planned && renewer_.renews_any())
-            scheduler_.start_background_task(repair_all(i));
-    } catch (const std::bad_alloc&) {
-        states_[i].has_answered = false;  // so that the node's next answer calls this again
+    /// Call it when a node is suspected or reachable again. Every process of a fleet sees the same restart,
+    /// so the repairs wait for a random part of a delay, which grows while the node flaps.
+    void on_node_needs_check(std::size_t i) noexcept {
+        CanaryState& state = states_[i];
+        const TimePoint now = scheduler_.now();
+        if (!renewer_.renews_any()) return;
+        if (has_passed(state.repairs_at, now)) {
+            const std::uint32_t suspicions = scheduler_.nodes()[i].data_epoch.suspicions();
+            const bool is_suspected = std::exchange(state.suspicions, suspicions) != suspicions;
+            if (is_suspected) state.restarts.on_failure(now);
+            const std::chrono::nanoseconds longest = repair_delay.after(state.restarts.flaps(now));
+            if (is_suspected) state.restarts.steady_from(now + longest);
+            state.repairs_at = now + std::chrono::duration_cast<std::chrono::nanoseconds>(
+                                         scheduler_.context().random_fraction() * longest);
+        }
+        repairer_.pace().on_node_back(i, state.repairs_at);
     }
 
    private:
+    static constexpr GrowingDelay repair_delay{std::chrono::milliseconds{250}, std::chrono::seconds{4}};
+    static constexpr GrowingDelay return_gap{std::chrono::seconds{2}, longest_ttl};
+
     struct CanaryState {
         LeasePtr canary;
         std::uint64_t since = 0;  ///< see KeyAcks::since()
         std::optional<TimePoint> asked_at;
         RoundPtr question;  ///< the last one
         bool is_asking = false;
-        bool has_answered = true;  ///< the node answered the last question in time
-        bool has_repair_planned = false;
-        std::uint64_t suspicions = 0;  ///< DataEpoch::suspicions() when the last repairs began
-        RepairDelay delay;
-        FlapDamper damper;
+        bool has_answered = true;      ///< the node answered the last question in time
+        std::uint32_t suspicions = 0;  ///< DataEpoch::suspicions() when the last repairs were planned
+        TimePoint repairs_at{};
+        FlapDamper restarts{std::chrono::seconds{2}};
+        /// A few errors must not delay the repairs after a restart, so returns have their own count.
+        FlapDamper returns{std::chrono::seconds{20}};
+        bool has_returned = false;
+        TimePoint next_return{};
     };
+
+    /// A flaky node keeps failing and recovering on one connection, and each return would start all repairs.
+    /// So the returns that count are ever farther apart, until the node is steady. Returns true if one counts
+    /// now.
+    [[nodiscard]] static bool counts_as_back(CanaryState& state, bool has_recovered, TimePoint now) noexcept {
+        state.has_returned = state.has_returned || has_recovered;
+        const bool counts =
+            state.has_returned && (state.returns.is_calm(now) || has_passed(state.next_return, now));
+        if (counts) {
+            state.has_returned = false;
+            state.returns.on_failure(now);
+            state.next_return = now + return_gap.after(state.returns.flaps(now));
+        }
+        if (has_recovered) state.returns.steady_from(now);
+        return counts;
+    }
 
     [[nodiscard]] std::chrono::nanoseconds interval() const noexcept {
         return scheduler_.options().watch_interval;
@@ -149,7 +180,7 @@ class NodeWatch {
             was_settled && &spec == &canary->current_spec() && canary->may_restore(scheduler_.now());
         const bool has_forgotten = vote != Vote::granted && is_unchanged && node.data_epoch.covers(since);
         if (has_forgotten) node.data_epoch.suspect();
-        const bool is_back = state.damper.on_answer(!had_answered && was_connected, now);
+        const bool is_back = counts_as_back(state, !had_answered && was_connected, now);
         // Without a run ID (behind a proxy), an unnoticed restart from a snapshot may have lost newer keys.
         if (is_back && node.eligibility.server() == 0) node.data_epoch.suspect();
         if (has_forgotten || is_back) on_node_needs_check(i);
@@ -167,37 +198,9 @@ class NodeWatch {
         RoundPtr round =
             scheduler_.context().make_round(watch_command(canary.current_spec(), canary.grant->token), now,
                                             now + scheduler_.deadlines().limit({.uses_long_timeout = true}));
-        round->wait_for = WaitFor::all;
         round->reconnect_within = std::chrono::ceil<std::chrono::milliseconds>(interval() / 4);
-        for (std::size_t other = 0; other < states_.size(); ++other) {
-            if (other != i) round->skip(other);
-        }
+        round->ask_only(i);
         return round;
-    }
-
-    Task<> repair_all(std::size_t i) {
-        CanaryState& state = states_[i];
-        {
-            state.has_repair_planned = true;
-            const ScopeExit on_end{[&] { state.has_repair_planned = false; }};
-            const TimePoint due = scheduler_.now() + draw_delay(i);
-            co_await scheduler_.sleep_until(due, nullptr);
-        }
-        state.suspicions = scheduler_.nodes()[i].data_epoch.suspicions();
-        scheduler_.window().start_slowly(Lane::repairs);
-        const std::vector<LeasePtr> leases = renewer_.renewed();
-        for (std::size_t n = 0; n < leases.size(); ++n) {
-            if (n % Renewer<>::batch == 0) co_await scheduler_.after_io();
-            repairer_.on_node_needs_check(leases[n], i);
-        }
-    }
-
-    [[nodiscard]] std::chrono::nanoseconds draw_delay(std::size_t i) {
-        CanaryState& state = states_[i];
-        const bool is_suspected = state.suspicions != scheduler_.nodes()[i].data_epoch.suspicions();
-        const std::chrono::nanoseconds longest = state.delay.next(is_suspected, scheduler_.now());
-        return std::chrono::duration_cast<std::chrono::nanoseconds>(scheduler_.context().random_fraction() *
-                                                                    longest);
     }
 
     Scheduler& scheduler_;

@@ -12,6 +12,8 @@
 #include <vector>
 
 #include "redlock/detail/base/assert.hpp"
+#include "redlock/detail/base/growing_delay.hpp"
+#include "redlock/detail/base/ignore_exceptions.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/base/time_point.hpp"
@@ -21,6 +23,7 @@
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/lock/reporter.hpp"
 #include "redlock/detail/protocol/backlog_shares.hpp"
+#include "redlock/detail/renewal/open_round.hpp"
 #include "redlock/result.hpp"
 #include "redlock/task.hpp"
 
@@ -29,7 +32,8 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// Callbacks from the renewer. Locker forwards them to the repairer and the watch, and Client to its
 /// background thread. The caller holds no mutex.
 struct RenewerEvents {
-    virtual void on_repair_due(const LeasePtr& lease) = 0;
+    virtual void on_check_due(const LeasePtr& lease) = 0;
+    virtual void on_repairs_due() = 0;
     virtual void on_watch_due(TimePoint now) = 0;
     /// A lease is due sooner than Renewer::run_due() said, or a renewal has ended.
     virtual void on_due_changed() {}
@@ -100,11 +104,11 @@ class Renewer {
         wake(lock);
     }
 
-    /// Sets the time of the token's next repair. Does nothing unless the token is being renewed.
-    void repair_at(Grant& grant, TimePoint when) {
+    /// Has the repairer look at the token then. Does nothing unless the token is being renewed.
+    void check_at(Grant& grant, TimePoint when) {
         Lock lock{mutex_};
         if (grant.renewal.renewed.empty()) return;
-        grant.renewal.repair_at = when;
+        grant.renewal.check_at = first_of(grant.renewal.check_at, when);
         reschedule(*grant.renewal.renewed.first());
         wake(lock);
     }
@@ -114,6 +118,14 @@ class Renewer {
         Lock lock{mutex_};
         if (!watch_at_ || is_no_later(*watch_at_, when)) return;
         watch_at_ = first_of(*watch_at_, when);
+        wake(lock);
+    }
+
+    /// Makes the repairer due by `when`, if any lease is being renewed.
+    void repair_by(TimePoint when) {
+        Lock lock{mutex_};
+        if (tokens_ == 0 || (repair_at_ && is_no_later(*repair_at_, when))) return;
+        repair_at_ = first_of(repair_at_, when);
         wake(lock);
     }
 
@@ -131,19 +143,24 @@ class Renewer {
             watch_at_ = now + scheduler_.options().watch_interval;
             unlocked(lock, [&] { events_.on_watch_due(now); });
         }
+        if (repair_at_ && has_passed(*repair_at_, scheduler_.now())) {
+            repair_at_.reset();
+            unlocked(lock, [&] { events_.on_repairs_due(); });
+        }
         bool has_renewed = false;
         for (std::size_t i = 0; i < batch && !leases_.empty(); ++i) {
             const TimePoint now = scheduler_.now();
             if (const LeasePtr due = leases_.due(now)) {
                 has_renewed = attend(due, now, lock) || has_renewed;
-            } else if (const LeasePtr next = leases_.earliest(); has_renewed && is_almost_due(*next, now)) {
+            } else if (const LeasePtr next = leases_.earliest();
+                       has_renewed && is_almost_due(*next, now, i)) {
                 renew(next, now, lock);
             } else {
                 break;
             }
         }
         if (leases_.empty()) return std::nullopt;
-        return first_of(watch_at_, leases_.next_due());
+        return first_of(first_of(watch_at_, repair_at_), leases_.next_due());
     }
 
     /// Returns the number of renewals that are in progress, and so need a driver.
@@ -175,7 +192,7 @@ class Renewer {
     using Lock = std::unique_lock<std::mutex>;
 
     static constexpr std::chrono::nanoseconds soonest = std::chrono::milliseconds{1};
-    static constexpr std::chrono::nanoseconds first_retry_pause = std::chrono::seconds{1};
+    static constexpr GrowingDelay retry_pause{std::chrono::seconds{1}, longest_ttl};
 
     template <class Work>
     static void unlocked(Lock& lock, const Work& work) {
@@ -210,7 +227,7 @@ class Renewer {
             // before the first renewal (R12). A lock that is released within `wait` needs no repair.
             const auto wait = std::min<std::chrono::nanoseconds>(scheduler_.deadlines().round_time(),
                                                                  lease->renewal->ttl / 16);
-            lease->grant->renewal.repair_at = lease->grant->granted_at + wait;
+            lease->grant->renewal.check_at = lease->grant->granted_at + wait;
             const std::chrono::milliseconds interval = scheduler_.options().watch_interval;
             if (tokens_++ == 0 && interval.count() > 0) watch_at_ = lease->grant->granted_at + interval;
         }
@@ -235,10 +252,10 @@ class Renewer {
             report_end(lease, now, lock);
         } else if (const std::stop_source warning = take_warning(*lease, now); warning.stop_possible()) {
             unlocked(lock, [&] { events_.on_must_stop(warning); });
-        } else if (repairs_token(*lease) && has_come(lease->grant->renewal.repair_at, now)) {
-            lease->grant->renewal.repair_at.reset();
+        } else if (repairs_token(*lease) && has_come(lease->grant->renewal.check_at, now)) {
+            lease->grant->renewal.check_at.reset();
             reschedule(*lease);
-            unlocked(lock, [&] { events_.on_repair_due(lease); });
+            unlocked(lock, [&] { events_.on_check_due(lease); });
         } else if (has_come(lease->renew_at, now) && can_renew(*lease, now)) {
             renew(lease, now, lock);
             return true;
@@ -283,12 +300,27 @@ class Renewer {
     /// The ttl is chosen when the renewal runs, because the holder may extend the lease first.
     void renew(const LeasePtr& lease, TimePoint now, Lock& lock);
 
-    /// One holder's renewal serves all holders of the token (R48). If that holder's lease has ended but the
-    /// token is not revoked, another holder renews.
-    void on_renewed(Lease& lease, TimePoint started) noexcept {
+    /// The renewal is still open, or waits for its slot. Returns when it should look again.
+    [[nodiscard]] TimePoint on_overdue(Lease& lease, TimePoint started, bool has_failed) {
         const TimePoint now = scheduler_.now();
-        const std::shared_ptr<const Failure> failure = lease.failure();
-        const bool has_result = lease.is_valid_at(now) || lease.was_revoked();
+        const std::shared_ptr<const Failure> failure = has_failed ? lease.failure() : nullptr;
+        std::chrono::nanoseconds pause = retry_pause.longest;
+        const std::lock_guard lock{mutex_};
+        for (Lease* each = lease.grant->renewal.renewed.first(); each != nullptr; each = each->next) {
+            if (failure && each != &lease) pass_result(*each, started, failure, now);
+            ++each->failures;
+            note_lateness(*each, now);
+            pause = std::min(pause, pause_before_retry(*each, now));
+        }
+        return now + std::max(pause, soonest);
+    }
+
+    /// One holder's renewal serves all holders of the token (R48). `until` is set if a quorum has said yes.
+    /// If not, and that holder's lease has ended but the token is not revoked, another holder renews.
+    void on_renewed(Lease& lease, TimePoint started, const std::optional<TimePoint>& until) noexcept {
+        const TimePoint now = scheduler_.now();
+        const std::shared_ptr<const Failure> failure = until ? nullptr : lease.failure();
+        const bool has_failed = failure && (lease.is_valid_at(now) || lease.was_revoked());
         // If a burst has overrun a node, the next one would too, so plan renewals at random, earlier times.
         const bool spreads = scheduler_.is_driver() && scheduler_.nodes().is_any_overrun();
         const double earlier = spreads ? scheduler_.context().random_fraction() / 2 : 0;
@@ -297,37 +329,40 @@ class Renewer {
         REDLOCK_ASSERT(group.is_renewing && tasks_ > 0);
         group.is_renewing = false;
         for (Lease* each = group.renewed.first(); each != nullptr; each = each->next) {
-            if (!has_result || (each != &lease && !can_renew(*each, now))) {
-                reschedule(*each);
-                continue;
-            }
             if (each != &lease) {
-                note_lateness(*each, started);
-                if (failure) {
-                    each->note_failure(failure);
-                } else {
-                    each->follow_renewal(lease.valid_until(), now, scheduler_.options());
+                if (!(until || has_failed) || !can_renew(*each, now)) {
+                    reschedule(*each);
+                    continue;
                 }
-                if (reporter_) reporter_->on_extended(*each, {std::nullopt, started}, failure.get(), now);
+                note_lateness(*each, started);
+                if (until) each->follow_renewal(*until, now, scheduler_.options());
+                pass_result(*each, started, failure, now);
             }
-            each->retry_pause = failure ? std::clamp<std::chrono::nanoseconds>(2 * each->retry_pause,
-                                                                               first_retry_pause, longest_ttl)
-                                        : std::chrono::nanoseconds{0};
-            // If the holder was near its renew_limit, it gained too little for the others, so they stay due.
-            const bool is_served = each == &lease || failure || each->remaining(now) > due_validity(*each);
-            if (is_served) {
-                plan_renewal(*each, now, earlier);
-            } else {
+            each->failures = failure ? each->failures + 1 : 0;
+            if (until) each->is_late = false;
+            // A slow answer, or another holder near its renew_limit, may gain so little that the lease stays
+            // due.
+            if (until && would_gain_much(*each, now)) {
                 reschedule(*each);
+            } else {
+                plan_renewal(*each, now, earlier);
             }
         }
         --tasks_;
         wake(lock);
     }
 
-    /// A renewal is late if the previous one failed and less than a third of a renewal's validity is left.
+    /// Tells a holder the result of another holder's renewal.
+    void pass_result(Lease& lease, TimePoint started, const std::shared_ptr<const Failure>& failure,
+                     TimePoint now) noexcept {
+        if (failure) lease.note_failure(failure);
+        if (reporter_) reporter_->on_extended(lease, {std::nullopt, started}, failure.get(), now);
+    }
+
+    /// A renewal is late if it has failed or is overdue, and less than a third of a renewal's validity is
+    /// left.
     void note_lateness(Lease& lease, TimePoint now) noexcept {
-        const bool is_late = lease.retry_pause.count() > 0 && lease.remaining(now) < full_validity(lease) / 3;
+        const bool is_late = lease.failures > 0 && lease.remaining(now) < full_validity(lease) / 3;
         const bool was_late = std::exchange(lease.is_late, is_late);
         if (reporter_ && is_late && !was_late) reporter_->on_renewal_late(lease, now);
     }
@@ -347,6 +382,13 @@ class Renewer {
         return 2 * (full_validity(lease) / 3);
     }
 
+    [[nodiscard]] bool would_gain_much(const Lease& lease, TimePoint now) const {
+        const std::chrono::nanoseconds left = lease.remaining(now);
+        if (left > due_validity(lease)) return false;
+        const auto ttl = lease.renewal_ttl(now, scheduler_.options());
+        return ttl && *ttl - left > *ttl / 4;
+    }
+
     [[nodiscard]] TimePoint time_of(const Margin& margin, const Lease& lease) const {
         if (!margin.is_before_limit || !lease.renewal) return lease.valid_until() + -margin.time;
         return lease.renewal->limit + -(drift_of(lease.renewal->ttl, scheduler_.options()) + margin.time);
@@ -358,7 +400,7 @@ class Renewer {
         const std::chrono::nanoseconds left = lease.remaining(from);
         if (lease.renewal && left > soonest) {
             std::chrono::nanoseconds pause = left - due_validity(lease);
-            if (pause.count() <= 0) pause = std::min(left / 3, pause_after_failure(lease, from));
+            if (pause.count() <= 0) pause = pause_before_retry(lease, from);
             pause -= std::chrono::duration_cast<std::chrono::nanoseconds>(earlier * pause);
             const TimePoint next = from + std::max(soonest, pause);
             if (lease.renewal_ttl(next, scheduler_.options())) lease.renew_at = next;
@@ -366,22 +408,25 @@ class Renewer {
         reschedule(lease);
     }
 
-    /// Returns the longest pause before a retry. It leaves time for a few more tries before each margin.
-    [[nodiscard]] std::chrono::nanoseconds pause_after_failure(const Lease& lease, TimePoint from) const {
-        std::chrono::nanoseconds pause = lease.retry_pause;
-        if (pause.count() == 0) return longest_ttl;
+    /// The pause leaves time for a few more tries before each margin, and ends when the renewal becomes late.
+    [[nodiscard]] std::chrono::nanoseconds pause_before_retry(const Lease& lease, TimePoint from) const {
+        const std::chrono::nanoseconds left = lease.remaining(from);
+        if (lease.failures == 0) return left / 3;
+        std::chrono::nanoseconds pause = std::min(left / 3, retry_pause.after(lease.failures - 1));
+        if (const auto in_time = left - full_validity(lease) / 3; in_time.count() >= 0)
+            pause = std::min(pause, in_time + soonest);
         for (const Margin& margin : lease.margins)
             pause = std::min(
                 pause, std::max(time_until(time_of(margin, lease), from) / 2, full_validity(lease) / 32));
         return pause;
     }
 
-    /// Returns true if the renewal is due within 10 ms, and within 1/512 of the remaining validity. Leases
+    /// Returns true if the renewal is due within 20 ms, and within 1/128 of the remaining validity. Leases
     /// that are renewed together stay together, so a batch is limited to a small part of the backlog.
-    [[nodiscard]] bool is_almost_due(const Lease& lease, TimePoint now) const {
-        if (tasks_ >= BacklogShares{scheduler_.options().backlog}.early_renewals()) return false;
+    [[nodiscard]] bool is_almost_due(const Lease& lease, TimePoint now, std::size_t in_batch) const {
+        if (in_batch >= BacklogShares{scheduler_.options().backlog}.early_renewals()) return false;
         const auto early_max =
-            std::min<std::chrono::nanoseconds>(std::chrono::milliseconds{10}, lease.remaining(now) / 512);
+            std::min<std::chrono::nanoseconds>(std::chrono::milliseconds{20}, lease.remaining(now) / 128);
         return has_come(lease.renew_at, now + early_max) && can_renew(lease, now);
     }
 
@@ -390,7 +435,7 @@ class Renewer {
         std::optional<TimePoint> due =
             lease.state() == LeaseState::held ? lease.valid_until() : scheduler_.now();
         if (lease.renewal && !lease.grant->renewal.is_renewing) due = first_of(due, lease.renew_at);
-        if (repairs_token(lease)) due = first_of(due, lease.grant->renewal.repair_at);
+        if (repairs_token(lease)) due = first_of(due, lease.grant->renewal.check_at);
         for (const Margin& margin : lease.margins) due = first_of(*due, time_of(margin, lease));
         lease.deadline = *due;
         leases_.update(lease);
@@ -405,6 +450,7 @@ class Renewer {
     std::size_t tasks_ = 0;
     std::size_t tokens_ = 0;  ///< counts the tokens that are being renewed
     std::optional<TimePoint> watch_at_;
+    std::optional<TimePoint> repair_at_;
 };
 
 // The members that start a task are defined outside the class; see Lazy.
@@ -417,8 +463,16 @@ void Renewer<L>::renew(const LeasePtr& lease, TimePoint now, Lock& lock) {
     note_lateness(*lease, now);
     reschedule(*lease);
     unlocked(lock, [&] {
-        start_detached(extender_.extend(lease, std::nullopt),
-                       [this, lease, now](const Task<Result<void>>& /*ended*/) { on_renewed(*lease, now); });
+        Lease* const renewed = lease.get();
+        const auto overdue = [this, renewed, now](bool has_failed) {
+            return on_overdue(*renewed, now, has_failed);
+        };
+        start_detached(renew_once(scheduler_, extender_, lease, now, overdue),
+                       [this, lease, now](Task<std::optional<TimePoint>>& ended) {
+                           std::optional<TimePoint> until;
+                           ignore_exceptions([&] { until = ended.take(); });
+                           on_renewed(*lease, now, until);
+                       });
     });
 }
 

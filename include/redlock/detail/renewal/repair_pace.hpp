@@ -1,68 +1,235 @@
 // SPDX-License-Identifier: Apache-2.0
-// Keeps a node that flaps or is flaky from starting a storm of repairs (R64).
+// Says which nodes a repair should leave alone for now, and finds out when they accept keys again (R65).
 #pragma once
 
 #include <algorithm>
 #include <chrono>
+#include <cstddef>
+#include <cstdint>
 #include <optional>
+#include <utility>
+#include <vector>
 
+#include "redlock/detail/base/growing_delay.hpp"
+#include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/base/scope_exit.hpp"
 #include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/engine/scheduler.hpp"
+#include "redlock/detail/engine/slot.hpp"
+#include "redlock/detail/lock/lease.hpp"
+#include "redlock/detail/lock/round_factory.hpp"
+#include "redlock/detail/protocol/errors.hpp"
+#include "redlock/detail/renewal/renewer.hpp"
+#include "redlock/task.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Every process of a fleet sees the same restart, so repairs wait for a random fraction of a delay. The
-/// delay doubles if the node *flaps*, which means that it is suspected again soon after its repairs were due.
-class RepairDelay {
+/// Returns the pause after so many tries. It is short enough for a few within each ttl.
+[[nodiscard]] inline std::chrono::nanoseconds repair_pause(const Lease& lease, std::uint32_t tries) noexcept {
+    return GrowingDelay{std::chrono::milliseconds{100},
+                        std::chrono::nanoseconds{lease.grant->summary->ttl} / 4}
+        .after(tries);
+}
+
+[[nodiscard]] inline Slot repair_slot(Scheduler& scheduler, const Lease& lease) {
+    return Slot::for_lease(scheduler, scheduler.detached_call(), Lane::repairs, lease.valid_until(),
+                           *lease.spec);
+}
+
+/// A node's trouble is the node's state, and not each lease's. All leases that a node lacks wait for its next
+/// *pass*, which starts the repairs that are likely to succeed. Driver only, unless noted.
+template <class Repairer>
+class RepairPace {
    public:
-    /// `is_suspected` is true if the node was suspected since the last repairs began.
-    [[nodiscard]] std::chrono::nanoseconds next(bool is_suspected, TimePoint now) noexcept {
-        const bool was_calm = !flaps_until_ || has_passed(*flaps_until_, now);
-        if (was_calm) delay_ = shortest;
-        if (is_suspected) {
-            if (!was_calm) delay_ = std::min(2 * delay_, longest);
-            flaps_until_ = now + (delay_ + flap_time);
+    RepairPace(Scheduler& scheduler, RoundFactory& rounds, Renewer<>& renewer, Repairer& repairer)
+        : scheduler_{scheduler},
+          rounds_{rounds},
+          renewer_{renewer},
+          repairer_{repairer},
+          paces_(scheduler.size()) {}
+
+    /// Returns true if the lease must wait for a pass. One that is not renewed is in no pass, so it never
+    /// waits.
+    [[nodiscard]] bool holds_back(const Lease& lease, std::size_t i) const {
+        const Obstacle* const obstacle = obstacle_of(lease, i);
+        return lease.renewal && (paces_[i].is_paused || (obstacle != nullptr && !obstacle->may_be_gone));
+    }
+
+    /// Node `i` is suspected or reachable again, which ends its pause. Its next pass is by `when`.
+    void on_node_back(std::size_t i, TimePoint when) noexcept {
+        paces_[i].is_paused = false;
+        paces_[i].passes = 0;
+        plan_pass(i, when);
+    }
+
+    /// Starts the passes that are due. Any thread may start it.
+    Task<> run_due() {
+        co_await scheduler_.after_io();
+        for (std::size_t i = 0; i < paces_.size(); ++i) {
+            const NodePace& pace = paces_[i];
+            if (!pace.pass_at || pace.is_in_pass) continue;
+            if (has_passed(*pace.pass_at, scheduler_.now())) {
+                scheduler_.start_background_task(pass(i));
+            } else {
+                renewer_.repair_by(*pace.pass_at);
+            }
         }
-        return delay_;
+    }
+
+    /// Plans the pass in which the lease gets its next try. A disconnected node needs none, because its next
+    /// login plans one.
+    void plan_retry(const Lease& lease, std::size_t i) noexcept {
+        if (!lease.renewal || !scheduler_.nodes()[i].is_up) return;
+        const Obstacle* const obstacle = obstacle_of(lease, i);
+        const TimePoint now = scheduler_.now();
+        if (obstacle == nullptr || obstacle->may_be_gone || paces_[i].is_paused) {
+            plan_pass(i, now + repair_pause(lease, paces_[i].passes));
+        } else if (obstacle->look_at) {  // one pass serves the looks of many leases
+            plan_pass(i, last_of(*obstacle->look_at, now + repair_pause(lease, 0) / 2));
+        }
+    }
+
+    /// The next two functions take the votes on a restore.
+    void note_refusals(const Lease& lease, const Ballots& ballots) {
+        for (std::size_t i = 0; i < ballots.size(); ++i) {
+            if (ballots[i].vote == Vote::granted) paces_[i].passes = 0;
+            if (ballots[i].vote != Vote::refused && ballots[i].vote != Vote::quarantined) continue;
+            if (is_about_keys(ballots[i].text)) {
+                add_obstacle(lease, i, std::nullopt);
+            } else {
+                paces_[i].is_paused = true;
+            }
+        }
+    }
+
+    void note_foreign_keys(const Lease& lease, const Ballots& ballots) {
+        for (std::size_t i = 0; i < ballots.size(); ++i) {
+            if (ballots[i].vote != Vote::denied || ballots[i].values.empty()) continue;
+            const auto index = static_cast<std::size_t>(ballots[i].values[0] - 1);
+            add_obstacle(lease, i, std::min(index, lease.spec->resources.size() - 1));
+        }
     }
 
    private:
-    static constexpr std::chrono::nanoseconds shortest = std::chrono::milliseconds{250};
-    static constexpr std::chrono::nanoseconds longest = std::chrono::seconds{4};
-    static constexpr std::chrono::nanoseconds flap_time = std::chrono::seconds{2};
+    static constexpr std::chrono::nanoseconds millisecond = std::chrono::milliseconds{1};
 
-    std::chrono::nanoseconds delay_ = shortest;
-    std::optional<TimePoint> flaps_until_;
-};
+    struct NodePace {
+        std::optional<TimePoint> pass_at{};
+        bool is_in_pass = false;
+        bool is_paused = false;    ///< it has refused a restore as it would any, and gets only write tests
+        std::uint32_t passes = 0;  ///< since it last accepted a restore
+    };
 
-/// A flaky node keeps failing and recovering on one connection, and each recovery would start all repairs.
-/// This class spaces them out, by a gap that doubles until the node is steady. It is separate from
-/// RepairDelay, because a few errors must not delay the repairs after a restart.
-class FlapDamper {
-   public:
-    /// Call it for each answer; `has_recovered` marks a recovery. Returns true if the repairs should start
-    /// now.
-    [[nodiscard]] bool on_answer(bool has_recovered, TimePoint now) noexcept {
-        const bool was_steady = !last_ || has_passed(*last_ + steady_time, now);
-        if (has_recovered) {
-            last_ = now;
-            is_pending_ = true;
+    /// Returns what is in the way of the lease's keys on node `i`, or null.
+    [[nodiscard]] Obstacle* obstacle_of(const Lease& lease, std::size_t i) const {
+        for (Obstacle& obstacle : lease.grant->repair.obstacles) {
+            if (obstacle.node == i && obstacle.suspicions == scheduler_.nodes()[i].data_epoch.suspicions())
+                return &obstacle;
         }
-        if (!is_pending_ || (!was_steady && !has_passed(acted_at_ + gap_, now))) return false;
-        gap_ = was_steady || has_passed(acted_at_ + 2 * gap_, now) ? shortest_gap : 2 * gap_;
-        acted_at_ = now;
-        is_pending_ = false;
-        return true;
+        return nullptr;
     }
 
-   private:
-    static constexpr std::chrono::nanoseconds shortest_gap = std::chrono::seconds{2};
-    /// A flaky node is unlikely to answer for this long without a failure.
-    static constexpr std::chrono::nanoseconds steady_time = std::chrono::seconds{20};
+    /// Records a foreign key on `resource` or, without one, an error about the keys. If one rival's key
+    /// follows another, the pauses keep growing.
+    void add_obstacle(const Lease& lease, std::size_t i, std::optional<std::size_t> resource) {
+        Obstacle added{i, scheduler_.nodes()[i].data_epoch.suspicions(), resource};
+        if (const Obstacle* const known = obstacle_of(lease, i)) added.looks = known->looks;
+        if (resource) added.look_at = scheduler_.now() + repair_pause(lease, added.looks);
+        drop_if(lease.grant->repair.obstacles, [i](const Obstacle& each) { return each.node == i; });
+        lease.grant->repair.obstacles.push_back(added);
+    }
 
-    std::optional<TimePoint> last_;
-    TimePoint acted_at_{};
-    std::chrono::nanoseconds gap_ = shortest_gap;
-    bool is_pending_ = false;
+    void plan_pass(std::size_t i, TimePoint when) noexcept {
+        NodePace& pace = paces_[i];
+        pace.pass_at = first_of(pace.pass_at, when);
+        if (!pace.is_in_pass) renewer_.repair_by(*pace.pass_at);
+    }
+
+    /// Goes through the leases that node `i` lacks.
+    Task<> pass(std::size_t i) {
+        NodePace& pace = paces_[i];
+        pace.pass_at.reset();
+        pace.is_in_pass = true;
+        const ScopeExit on_end{[&] {
+            pace.is_in_pass = false;
+            if (pace.pass_at) renewer_.repair_by(*pace.pass_at);
+        }};
+        std::vector<LeasePtr> leases = renewer_.renewed();
+        drop_if(leases, [&](const LeasePtr& lease) { return repairer_.would_confirm(*lease, i); });
+        if (leases.empty()) pace = {.is_in_pass = true};
+        const auto is_unblocked = [&](const LeasePtr& lease) { return !obstacle_of(*lease, i); };
+        if (pace.is_paused || any_of(leases, is_unblocked)) ++pace.passes;
+        if (pace.is_paused) co_return co_await test_writes(leases[pace.passes % leases.size()], i);
+        if (!leases.empty()) scheduler_.window().start_slowly(Lane::repairs);
+        for (std::size_t n = 0; n < leases.size(); ++n) {
+            if ((n + 1) % Renewer<>::batch == 0) co_await scheduler_.after_io();
+            const LeasePtr& lease = leases[n];
+            Obstacle* const obstacle = obstacle_of(*lease, i);
+            if (obstacle != nullptr && obstacle->look_at &&
+                has_passed(*obstacle->look_at, scheduler_.now())) {
+                scheduler_.start_background_task(look(lease, i));
+            } else if (obstacle != nullptr && !obstacle->may_be_gone) {
+                plan_retry(*lease, i);
+            } else if (Round* const renewal = lease->grant->late_renewal) {
+                scheduler_.wake(*renewal);  // it asks the node again, and then starts the repair
+            } else {
+                repairer_.start(lease);
+            }
+        }
+    }
+
+    /// Finds out, with one lease's resource, whether the node accepts keys again.
+    Task<> test_writes(LeasePtr lease, std::size_t i) {
+        const RoundPtr round = rounds_.look(
+            write_test_command(lease->spec->resources.front(), rounds_.fresh_token()), *lease, i);
+        co_await scheduler_.verdict_of(round, nullptr);
+        const Ballot& ballot = round->ballots[i];
+        if (!is_answer(ballot.vote) && !is_about_keys(ballot.text)) co_return plan_retry(*lease, i);
+        paces_[i].is_paused = false;
+        plan_pass(i, scheduler_.now() + 2 * millisecond);  // the test's key has expired by then
+    }
+
+    /// Asks the node, without writing, whether a foreign key is still in the way. Its owner often releases it
+    /// long before it expires. If the key has changed, it is a rival's attempt, and a repair may get between
+    /// two.
+    Task<> look(LeasePtr lease, std::size_t i) {
+        Obstacle* obstacle = obstacle_of(*lease, i);
+        const std::size_t resource = *obstacle->resource;
+        obstacle->look_at.reset();
+        std::optional<Ballot> seen;
+        const ScopeExit on_end{[&] { note_look(lease, i, seen.value_or(Ballot{})); }};
+        Slot slot = repair_slot(scheduler_, *lease);
+        const Verdict admitted = co_await slot;
+        if (admitted != Verdict::success || scheduler_.nodes()[i].was_hung_at(scheduler_.now())) co_return;
+        const RoundPtr round = rounds_.look(look_command(lease->spec->resources[resource]), *lease, i);
+        round->limit = rounds_.end_of(round->started, {.uses_long_timeout = true});
+        co_await scheduler_.verdict_of(round, nullptr);
+        slot.learn_from(*round->summary);
+        seen = std::move(round->ballots[i]);
+    }
+
+    void note_look(const LeasePtr& lease, std::size_t i, const Ballot& seen) noexcept {
+        Obstacle* const obstacle = obstacle_of(*lease, i);
+        if (obstacle == nullptr || !obstacle->resource) return;
+        const LockSpec& spec = lease->current_spec();
+        const bool reads = spec.has_readers() && spec.modes[*obstacle->resource] == '1';
+        const std::optional<std::int64_t> holder = seen.holder();
+        obstacle->may_be_gone = seen.vote == Vote::granted || (reads && holder == held_by_readers) ||
+                                (holder && obstacle->holder && holder != obstacle->holder);
+        if (holder) obstacle->holder = holder;
+        std::chrono::nanoseconds pause = repair_pause(*lease, ++obstacle->looks);
+        if (obstacle->may_be_gone) return repairer_.start(lease);
+        if (holder && seen.values[1] >= 0 && seen.values[1] < pause / millisecond)  // it expires sooner
+            pause = std::max(repair_pause(*lease, 0), (seen.values[1] + 1) * millisecond);
+        obstacle->look_at = scheduler_.now() + pause;
+        plan_retry(*lease, i);
+    }
+
+    Scheduler& scheduler_;
+    RoundFactory& rounds_;
+    Renewer<>& renewer_;
+    Repairer& repairer_;
+    std::vector<NodePace> paces_;
 };
 
 }}}  // namespace redlock::detail

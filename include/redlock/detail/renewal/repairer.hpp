@@ -12,6 +12,7 @@
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/lazy.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/scope_exit.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
@@ -20,7 +21,9 @@
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
 #include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/renewal/open_round.hpp"
 #include "redlock/detail/renewal/renewer.hpp"
+#include "redlock/detail/renewal/repair_pace.hpp"
 #include "redlock/task.hpp"
 #include "redlock/token.hpp"
 
@@ -48,30 +51,26 @@ struct RestoreResult {
 
 /// A node lacks the keys if it has restarted, hung for a ttl, or voted for a rival. The lock might then be
 /// lost when the next node fails. So a lease needs *repair* until each reachable node has confirmed its keys
-/// since that node was last suspected. The state of a repair is in Grant::repair, and its timer in
-/// Grant::renewal. Driver only, unless noted.
+/// since that node was last suspected. Each try costs all nodes a confirmation, so a node that has
+/// refused one is first asked alone; see RepairPace. Driver only, unless noted.
 template <class = Lazy>
 class Repairer {
    public:
     Repairer(Scheduler& scheduler, RoundFactory& rounds, Extender<>& extender, Renewer<>& renewer)
         : scheduler_{scheduler}, rounds_{rounds}, extender_{extender}, renewer_{renewer} {}
 
+    /// After an error about the keys, the next try waits for this event, where it costs no confirmation. So
+    /// does every try for a lease that is not renewed.
     void on_confirmed(const LeasePtr& lease) noexcept {
-        lease->grant->repair.is_confirmed = true;
+        RepairState& state = lease->grant->repair;
+        state.is_confirmed = true;
+        drop_if(state.obstacles, [](const Obstacle& obstacle) { return !obstacle.resource; });
         start(lease);
     }
 
     /// Plans a repair, because on_confirmed() may never follow.
     void on_extension_missed(Grant& grant) noexcept {
-        if (!grant.repair.is_running && grant.repair.pause.count() == 0)
-            renewer_.repair_at(grant, scheduler_.now() + first_retry_pause);
-    }
-
-    /// Call it when node `i` is suspected or reachable again.
-    void on_node_needs_check(const LeasePtr& lease, std::size_t i) noexcept {
-        if (would_confirm(*lease, i)) return;
-        lease->grant->repair.pause = {};
-        start(lease);
+        renewer_.check_at(grant, scheduler_.now() + std::chrono::milliseconds{100});
     }
 
     /// Starts a repair from any thread, after the answers that have arrived are read.
@@ -80,90 +79,113 @@ class Repairer {
         start(lease);
     }
 
-   private:
-    static constexpr std::chrono::nanoseconds shortest_pause = std::chrono::milliseconds{1};
-    static constexpr std::chrono::nanoseconds first_retry_pause = std::chrono::milliseconds{100};
-
-    /// Sends nothing if all nodes that answer have the keys.
+    /// Sends nothing unless a node lacks the keys, and is expected to accept them.
     void start(const LeasePtr& lease) noexcept {
         REDLOCK_ASSERT(scheduler_.is_driver());
         if (lease->grant->repair.is_running) return;
         try {
             reconnect(*lease);
-            if (count_nodes([&](std::size_t i) { return gets_restore(*lease, i); }) != 0)
-                return scheduler_.start_background_task(repair(lease));
+            if (is_worth_trying(*lease)) return scheduler_.start_background_task(repair(lease));
         } catch (const std::bad_alloc&) {  // end() asks for another try
         }
         end(*lease);
     }
 
-    /// Follows each start(), also one that sent nothing. Plans a retry if a node still lacks the keys. The
-    /// pause doubles up to half the ttl; by then the renewals come sooner. A disconnected node needs no
-    /// retry, because its next login starts a repair.
-    void end(Lease& lease) noexcept {
+    [[nodiscard]] bool would_confirm(const Lease& lease, std::size_t i) const {
+        const std::int64_t drawn = lease.grant->acks.drawn(i);
+        REDLOCK_MARK("ahead_for_one_resource", has_keys(lease, i) && drawn > lease.ceiling_range().first &&
+                                                   drawn <= lease.ceiling_range().second);
+        return has_keys(lease, i) && (drawn == 0 || drawn <= lease.ceiling_range().first);
+    }
+
+    [[nodiscard]] RepairPace<Repairer>& pace() noexcept { return pace_; }
+
+   private:
+    static constexpr std::chrono::nanoseconds shortest_pause = std::chrono::milliseconds{1};
+
+    /// Follows each start(), also one that sent nothing.
+    void end(const Lease& lease) noexcept {
         RepairState& state = lease.grant->repair;
         state.is_running = state.is_confirmed = false;
-        const auto needs_repair = [&](std::size_t i) {
-            return scheduler_.nodes()[i].is_up && !would_confirm(lease, i);
-        };
-        if (count_nodes(needs_repair) == 0) {
-            state.pause = {};
-            return;
+        drop_if(state.obstacles,
+                [&](const Obstacle& obstacle) { return would_confirm(lease, obstacle.node); });
+        for (std::size_t i = 0; i < scheduler_.size(); ++i) {
+            if (!would_confirm(lease, i)) pace_.plan_retry(lease, i);
         }
-        state.pause = std::min(std::max(2 * state.pause, first_retry_pause),
-                               std::chrono::nanoseconds{lease.grant->summary->ttl} / 2);
-        renewer_.repair_at(*lease.grant, scheduler_.now() + state.pause);
     }
 
     /// Repeats the restore while it is blocked. If a counter is too high, it raises the ceiling. A rival's
-    /// attempt ends within a round time; a key that stays longer is left to the next repair.
+    /// attempt ends within a round trip; a key that stays longer is an obstacle.
     Task<> repair(LeasePtr lease) {
         lease->grant->repair.is_running = true;
         const ScopeExit on_end{[&] { end(*lease); }};
         const TimePoint began = scheduler_.now();
         TimePoint rival_since = began;
         for (RestoreResult before;;) {
-            const RestoreResult found = co_await repair_once(lease, before, began);
+            const RoundPtr round = co_await repair_once(lease, before, began);
+            if (!round) co_return;
+            const RestoreResult found{round->ballots};
             const bool has_new_rival = found.has_new_rival(std::exchange(before, found));
             if (found.counter != 0) continue;
             if (!found.rival_ms) co_return;
             if (has_new_rival) rival_since = scheduler_.now();
             const std::chrono::nanoseconds waited = scheduler_.now() - rival_since;
-            if (waited > scheduler_.deadlines().round_time()) co_return;
+            if (!has_new_rival && waited > scheduler_.deadlines().longest_round_trip())
+                co_return pace_.note_foreign_keys(*lease, round->ballots);
             co_await scheduler_.sleep_until(scheduler_.now() + pause_after(waited), nullptr);
         }
     }
 
     /// Has a quorum confirm the lease unless one just has, raises the ceiling if `known` reports a counter,
-    /// and restores the keys. Returns an empty result if there is no point in trying again.
-    Task<RestoreResult> repair_once(LeasePtr lease, RestoreResult known, TimePoint began) {
-        Slot slot = Slot::for_lease(scheduler_, scheduler_.detached_call(), Lane::repairs,
-                                    lease->valid_until(), *lease->spec);
+    /// and restores the keys. Returns that round, or null if there is no point in trying again.
+    Task<RoundPtr> repair_once(LeasePtr lease, RestoreResult known, TimePoint began) {
+        Slot slot = repair_slot(scheduler_, *lease);
         const Verdict admitted = co_await slot;
-        if (admitted != Verdict::success) co_return RestoreResult{};
+        if (admitted != Verdict::success || !is_worth_trying(*lease)) co_return nullptr;
         std::int64_t raise_to = 0;
         if (known.counter != 0) {
             raise_to = raise_above(*lease, known.counter, scheduler_.now() - began);
-            if (raise_to == 0) co_return RestoreResult{};
+            if (raise_to == 0) co_return nullptr;
         }
         while (raise_to != 0 || !is_on_quorum(*lease)) {
-            const bool is_confirmed = co_await extender_.confirm(lease, raise_to);
-            if (!is_confirmed) co_return RestoreResult{};
+            const SentRound sent = co_await extender_.confirm(lease, raise_to);
+            if (sent.round && sent.round->is_unanswered()) co_await confirm_late(lease, sent, slot);
+            if (!sent.round || !sent.round->confirmed) co_return nullptr;
             lease->grant->repair.is_confirmed = true;
             raise_to = 0;
-            REDLOCK_MARK("quorum_outruns_restores",
-                         do_restores_queue_ && !scheduler_.deadlines().has_queued());
-            if (!do_restores_queue_) slot.adapt();
+            REDLOCK_MARK("quorum_outruns_restores", do_restores_queue_ && !is_slow(*sent.round));
+            if (!do_restores_queue_) slot.learn_from(*sent.round->summary);
         }
-        if (!lease->may_restore(scheduler_.now())) co_return RestoreResult{};
-        const auto round = rounds_.restore(*lease);
+        if (!lease->may_restore(scheduler_.now())) co_return nullptr;
+        const RoundPtr round = rounds_.restore(*lease);
         reconnect(*lease);
         for (std::size_t i = 0; i < scheduler_.size(); ++i) {
             if (!gets_restore(*lease, i)) round->skip(i);
         }
         co_await scheduler_.verdict_of(round, nullptr);
-        do_restores_queue_ = scheduler_.deadlines().has_queued();
-        co_return RestoreResult{round->ballots};
+        do_restores_queue_ = is_slow(*round);
+        slot.learn_from(*round->summary);
+        pace_.note_refusals(*lease, round->ballots);
+        co_return round;
+    }
+
+    /// Waits for the answers to a confirmation (R76), until another change of the lease takes its place.
+    Task<> confirm_late(LeasePtr lease, SentRound sent, Slot& slot) {
+        for (std::uint32_t tries = 0; sent.round->is_unanswered(); ++tries) {
+            const TimePoint now = scheduler_.now();
+            if (scheduler_.is_ending() || !lease->is_valid_at(now) || lease->changes_begun() != sent.changes)
+                co_return;
+            co_await reopened(scheduler_, *lease, sent.round, slot, now + repair_pause(*lease, tries));
+        }
+        if (!is_stale_no(*lease, sent)) extender_.finish_confirmation(lease, *sent.round);
+    }
+
+    [[nodiscard]] static bool is_slow(const Round& round) noexcept {
+        return round.summary->latency && round.summary->latency->is_slow;
+    }
+
+    [[nodiscard]] bool is_worth_trying(const Lease& lease) const {
+        return count_nodes([&](std::size_t i) { return gets_restore(lease, i); }) != 0;
     }
 
     /// A restore must not bring back a lock that a quorum has forgotten.
@@ -200,13 +222,6 @@ class Repairer {
         return scheduler_.nodes()[i].data_epoch.covers(lease.grant->acks.since(i));
     }
 
-    [[nodiscard]] bool would_confirm(const Lease& lease, std::size_t i) const {
-        const std::int64_t drawn = lease.grant->acks.drawn(i);
-        REDLOCK_MARK("ahead_for_one_resource", has_keys(lease, i) && drawn > lease.ceiling_range().first &&
-                                                   drawn <= lease.ceiling_range().second);
-        return has_keys(lease, i) && (drawn == 0 || drawn <= lease.ceiling_range().first);
-    }
-
     [[nodiscard]] bool misses_keys(const Lease& lease, std::size_t i) const {
         return !would_confirm(lease, i) && !lease.grant->acks.is_awaited(i);
     }
@@ -223,10 +238,10 @@ class Repairer {
         }
     }
 
-    /// A node that is down or hung gets no restore. But a lease that was never extended waits for a node that
-    /// is connecting, because its own acquire may have ended the previous connection.
+    /// A node that is down, hung or paused gets no restore. But a lease that was never extended waits for a
+    /// node that is connecting, because its own acquire may have ended the previous connection.
     [[nodiscard]] bool gets_restore(const Lease& lease, std::size_t i) const {
-        if (!misses_keys(lease, i)) return false;
+        if (!misses_keys(lease, i) || pace_.holds_back(lease, i)) return false;
         const Node& node = scheduler_.nodes()[i];
         const bool is_connecting = !node.is_up && node.connect_state == Sent::connecting;
         const TimePoint now = scheduler_.now();
@@ -246,6 +261,7 @@ class Repairer {
     RoundFactory& rounds_;
     Extender<>& extender_;
     Renewer<>& renewer_;
+    RepairPace<Repairer> pace_{scheduler_, rounds_, renewer_, *this};
     /// Set if restores queue at the node under repair. That node has twice the work of the others, so a quick
     /// confirmation must not widen the window then.
     bool do_restores_queue_ = false;

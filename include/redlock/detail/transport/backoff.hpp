@@ -6,7 +6,7 @@
 #include <chrono>
 #include <cstdint>
 
-#include "redlock/version.hpp"
+#include "redlock/detail/base/growing_delay.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
@@ -17,7 +17,7 @@ class Backoff {
 
     /// `now` seeds the jitter, so that clients created at different times retry at different times.
     Backoff(std::chrono::milliseconds min, std::chrono::milliseconds max, TimePoint now)
-        : min_{min}, max_{max}, jitter_{static_cast<std::uint32_t>(now.time_since_epoch().count())} {}
+        : delay_{min, max}, jitter_{static_cast<std::uint32_t>(now.time_since_epoch().count())} {}
 
     /// Returns true if no failure is recent enough to count against a connect that starts `now`. A failure
     /// counts during its delay, and then for as long as the failed connect took. So a steady stream of calls
@@ -28,7 +28,8 @@ class Backoff {
     [[nodiscard]] TimePoint until() const noexcept { return until_; }
 
     void on_answer(TimePoint up_since, TimePoint now) noexcept {
-        if (is_flapping(up_since, now)) return;
+        damper_.steady_from(point_of(up_since));
+        if (is_flapping(now)) return;
         failures_ = 0;
         until_ = {};
     }
@@ -37,15 +38,14 @@ class Backoff {
     /// try is immediate. A connection that ended before any answer counts as a failure (R22), and so does a
     /// series of short-lived ones. The delay counts from `up_since`, so a long-lived connection causes none.
     void on_end(TimePoint up_since, TimePoint now, bool has_answered) {
-        short_lived_ = now - up_since < stable_after ? short_lived_ + 1 : 0;
-        if (!has_answered || is_flapping(up_since, now)) grow(up_since);
+        damper_.steady_from(point_of(up_since));
+        damper_.on_failure(point_of(now));
+        if (!has_answered || is_flapping(now)) grow(up_since);
     }
 
     /// Records a failure. The delay counts from `since`. If a connect has failed, `took` is its duration.
     void grow(TimePoint since, TimePoint::duration took = {}) {
-        constexpr unsigned doublings = 20;
-        const std::int64_t longest = std::min<std::int64_t>(min_.count() << failures_, max_.count());
-        failures_ = std::min(failures_ + 1, doublings);
+        const std::int64_t longest = delay_.after(failures_++) / std::chrono::milliseconds{1};
         jitter_ = jitter_ * 1664525U + 1013904223U;  // any spread will do
         const std::int64_t shortest = (longest + 1) / 2;
         since_ = since;
@@ -55,21 +55,20 @@ class Backoff {
 
     /// Cuts the current delay down to `longest`, but not below the minimum.
     void shorten(std::chrono::milliseconds longest) noexcept {
-        until_ = std::min(until_, since_ + std::max(longest, min_));
+        until_ = std::min(until_, since_ + std::max<std::chrono::nanoseconds>(longest, delay_.first));
     }
 
    private:
-    static constexpr std::chrono::seconds stable_after{1};  ///< shorter connections are short-lived
-
-    /// Detects a node that keeps answering once and hanging up.
-    [[nodiscard]] bool is_flapping(TimePoint up_since, TimePoint now) const noexcept {
-        return short_lived_ > 3 && now - up_since < stable_after;
+    [[nodiscard]] static detail::TimePoint point_of(TimePoint time) noexcept {
+        return {time.time_since_epoch(), time.time_since_epoch()};
     }
 
-    std::chrono::milliseconds min_;
-    std::chrono::milliseconds max_;
-    unsigned failures_ = 0;
-    unsigned short_lived_ = 0;  ///< consecutive short-lived connections
+    /// Detects a node that keeps answering once and hanging up.
+    [[nodiscard]] bool is_flapping(TimePoint now) const noexcept { return damper_.flaps(point_of(now)) > 3; }
+
+    GrowingDelay delay_;
+    FlapDamper damper_{std::chrono::seconds{1}};
+    std::uint32_t failures_ = 0;
     std::uint32_t jitter_;
     TimePoint since_{};
     TimePoint until_{};

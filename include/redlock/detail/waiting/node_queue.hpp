@@ -21,6 +21,7 @@
 
 #include "redlock/detail/base/as_size.hpp"
 #include "redlock/detail/base/assert.hpp"
+#include "redlock/detail/base/growing_delay.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/engine/engine.hpp"
@@ -88,8 +89,9 @@ class NodeQueue {
         // Wait until a quorum can notify us. If that takes too long, the waiter joins on a later try.
         listen();
         const TimePoint limit = first_of(planned, engine_.now() + engine_.deadlines().round_time());
-        for (auto pause = tuning::timer_lateness; engine_.transport().listening() < quorum(); pause *= 2) {
+        for (std::uint32_t pauses = 0; engine_.transport().listening() < quorum(); ++pauses) {
             if (has_passed(limit, engine_.now())) co_return Enlisted{Found::no_queue, planned};
+            const auto pause = GrowingDelay{tuning::timer_lateness}.after(pauses);
             const Verdict verdict = co_await queues_.pause(waiter, first_of(limit, engine_.now() + pause));
             if (verdict != Verdict::timed_out) co_return Enlisted{Found::no_queue, engine_.now()};
         }
@@ -212,7 +214,7 @@ class NodeQueue {
             // After each miss a waiter asks for a longer head start. But one for several resources has
             // probably found another of them held, so it asks for a head start ever more rarely.
             if (waiter.spec->resources.size() == 1) {
-                needed *= 1U << std::min(own.misses_, tuning::misses_max);
+                needed = GrowingDelay{needed}.after(std::min(own.misses_, tuning::misses_max));
             } else if (!std::has_single_bit(own.misses_ + 1)) {
                 needed = tuning::timer_lateness;
             }
@@ -294,7 +296,7 @@ class NodeQueue {
             return queue.polled_until && !has_passed(*queue.polled_until, started);
         });
         if (polls || engine_.options().retry.decide) return first_of(at_end, planned);
-        own.interval_ = std::min<std::chrono::nanoseconds>(2 * own.interval_, longest_interval());
+        own.interval_ = GrowingDelay{own.interval_, longest_interval()}.after(1);
         return first_of(at_end, started + interval);
     }
 

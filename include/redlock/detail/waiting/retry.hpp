@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstdint>
 
+#include "redlock/detail/base/growing_delay.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/waiting/tuning.hpp"
 #include "redlock/options.hpp"
@@ -47,13 +48,10 @@ struct TimeBudget {
 [[nodiscard]] inline std::chrono::nanoseconds delay_after(std::uint32_t attempts, const RetryPolicy& retry,
                                                           std::chrono::nanoseconds attempt_estimate,
                                                           double fraction) {
-    const auto cap = static_cast<double>(std::chrono::nanoseconds{retry.cap}.count());
-    double bound =
-        static_cast<double>(std::max<std::chrono::nanoseconds>(retry.base, 2 * attempt_estimate).count());
-    // This avoids std::pow, because <cmath> is large and every user of the header would compile it.
-    for (std::uint32_t i = 1; i < attempts && bound < cap; ++i) bound *= retry.multiplier;
-    bound = std::min(bound, cap);
-    return std::chrono::nanoseconds{static_cast<std::int64_t>(bound * fraction)};
+    const GrowingDelay bound{std::max<std::chrono::nanoseconds>(retry.base, 2 * attempt_estimate), retry.cap,
+                             retry.multiplier};
+    return std::chrono::duration_cast<std::chrono::nanoseconds>(fraction *
+                                                                bound.after(std::max(attempts, 1U) - 1));
 }
 
 }}}  // namespace redlock::detail

@@ -207,6 +207,7 @@ class Waiting {
         queues_.begin_attempt(waiter);
         Result<LeasePtr> result = co_await task;
         if (!result) co_await attempts_.make_again(result, spec, terms, timing, connect_by, call, failed);
+        Attempts<>::learn_from(slot, result, failed);
         slot.free();
         queues_.end_attempt(waiter, result ? nullptr : &result.error(), timing.took);
         node_queue_.on_attempt_ended(wait.entry, result ? nullptr : failed.get());
