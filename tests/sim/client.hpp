@@ -117,7 +117,7 @@ class SimClient final {
             if (is_keeping_) static_cast<void>(locker_.renewer().run_due());
             engine_.take_turn();
             if (is_keeping_) renewer_due_ = locker_.renewer().run_due();
-            if (engine_.has_background_tasks())
+            if (engine_.has_background_tasks() || (is_keeping_ && locker_.renewer().tasks() > 0))
                 engine_.flush_inbox();  // the background thread would drive them now
         } while ((async_.run_due() || transport().take_wants_turn()) && ++turns < enough);
         if (turns == enough) history_.report(Property::running, "a driver keeps spinning and never waits");
