@@ -52,7 +52,8 @@ class QuietRepairs {
             for (const Lock& lock : locks_) {  // joined readers share a token
                 if (const auto taken = counts_[n].extract(lock.token())) extra += taken.mapped().extra;
             }
-            if (extra <= locks_.size()) continue;
+            // A healthy node that lacks the script may miss a renewal, and then needs a repair of its own.
+            if (extra <= locks_.size() || !plan_.loads_scripts) continue;
             history_.report(Property::quiet_repairs,
                             "node " + std::to_string(n) + " got " + std::to_string(extra) +
                                 " requests beside the renewals of " + std::to_string(locks_.size()) +

@@ -178,6 +178,16 @@ TEST_F(OpenRenewal, R76_is_closed_by_a_shortening_and_does_not_delay_it) {
     EXPECT_GT(remaining(), 5s) << "the renewals go on";
 }
 
+TEST_F(OpenRenewal, R76_a_node_that_returns_without_the_key_does_not_close_it) {
+    world[1]->round_trip = 4s;
+    world.refuse(2);
+    client.pass(4500ms);
+    world.erase(2, "name");
+    world.resume(2);
+    client.pass(3s);
+    EXPECT_GT(remaining(), 5s);
+}
+
 TEST_F(OpenRenewal, R76_ends_with_the_lease) {
     let_renewal_become_late();
     const auto unlock = client.start_unlock(lease);

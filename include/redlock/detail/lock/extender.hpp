@@ -174,6 +174,7 @@ class Extender {
     /// with the extensions, because the nodes would deny an extension that carries the old ceiling after the
     /// raise. It sends nothing behind an open renewal, which confirms the lease too. Driver only.
     Task<SentRound> confirm(LeasePtr lease, std::int64_t raise_to) {
+        if (lease->grant->late_renewal != nullptr) co_return SentRound{};
         const Patience patience{rounds_.patience_for(*lease).ttl, /*uses_long_timeout=*/true};
         Change change{rounds_.end_of(scheduler_.now(), patience)};
         const auto begin = [&] { return lease->begin_change(change, scheduler_.now()); };
@@ -181,8 +182,8 @@ class Extender {
         if (start == ChangeStart::busy) start = co_await begin_in_order(scheduler_, *lease, change, begin);
         if (start != ChangeStart::begun) co_return SentRound{};
         const ChangeGuard guard{scheduler_, events_, *lease};
+        if (lease->has_open_renewal(scheduler_.now())) co_return SentRound{};  // the one that it waited for
         if (raise_to != 0 && !lease->begin_raise(raise_to, scheduler_.now())) co_return SentRound{};
-        if (lease->has_open_renewal(scheduler_.now())) co_return SentRound{};
 
         const Ref<ExtensionRound> round = rounds_.confirm(*lease);
         round->patience = patience;

@@ -31,10 +31,10 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return scheduler.verdict_of(round, nullptr);
 }
 
-/// A no proves nothing if the lease has changed since: after a raise or a share(), the nodes deny
-/// the old request. Only a new round can then succeed.
+/// A quorum's no proves nothing if the lease has changed since: after a raise or a share(), the nodes deny
+/// the old request.
 [[nodiscard]] inline bool is_stale_no(const Lease& lease, const SentRound& sent) {
-    return sent.round->verdict != Verdict::success && sent.round->tally.denied() > 0 &&
+    return sent.round->tally.is_denied() &&
            (lease.changes_begun() != sent.changes || lease.state() != LeaseState::held);
 }
 
