@@ -57,6 +57,7 @@ TEST(SlowNodes, R65_a_full_node_gets_only_write_tests_and_then_all_keys) {
     warm_up(locks);
     cluster[2].query({"CONFIG", "SET", "maxmemory", "1"});
     std::vector<Lock> held;
+    held.reserve(20);
     for (int i = 0; i < 20; ++i)
         held.push_back(locks.lock(std::to_string(i), {.ttl = 60s, .wait = patience, .renew = true}).value());
     const auto refusals = [&] { return std::stoul(cluster[2].info("stats", "total_error_replies")); };
