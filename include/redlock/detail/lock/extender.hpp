@@ -135,7 +135,11 @@ class Extender {
             }
         }
         slot.learn_from(*round->summary);
-        if (sent != nullptr) *sent = {round, extension, round->is_unanswered() ? lease->changes_begun() : 0};
+        if (sent != nullptr) {
+            sent->round = round;
+            sent->extension = extension;
+            if (round->is_unanswered()) sent->changes = lease->changes_begun();
+        }
         co_return finish(lease, extension, *round);
     }
 
@@ -174,16 +178,17 @@ class Extender {
     /// with the extensions, because the nodes would deny an extension that carries the old ceiling after the
     /// raise. It sends nothing behind an open renewal, which confirms the lease too. Driver only.
     Task<SentRound> confirm(LeasePtr lease, std::int64_t raise_to) {
-        if (lease->grant->late_renewal != nullptr) co_return SentRound{};
+        SentRound sent;
+        if (lease->grant->late_renewal != nullptr) co_return sent;
         const Patience patience{rounds_.patience_for(*lease).ttl, /*uses_long_timeout=*/true};
         Change change{rounds_.end_of(scheduler_.now(), patience)};
         const auto begin = [&] { return lease->begin_change(change, scheduler_.now()); };
         ChangeStart start = begin();
         if (start == ChangeStart::busy) start = co_await begin_in_order(scheduler_, *lease, change, begin);
-        if (start != ChangeStart::begun) co_return SentRound{};
+        if (start != ChangeStart::begun) co_return sent;
         const ChangeGuard guard{scheduler_, events_, *lease};
-        if (lease->has_open_renewal(scheduler_.now())) co_return SentRound{};  // the one that it waited for
-        if (raise_to != 0 && !lease->begin_raise(raise_to, scheduler_.now())) co_return SentRound{};
+        if (lease->has_open_renewal(scheduler_.now())) co_return sent;  // the one that it waited for
+        if (raise_to != 0 && !lease->begin_raise(raise_to, scheduler_.now())) co_return sent;
 
         const Ref<ExtensionRound> round = rounds_.confirm(*lease);
         round->patience = patience;
@@ -193,7 +198,9 @@ class Extender {
         round->repeat_until = round->limit;
         co_await scheduler_.verdict_of(round, nullptr);
         finish_confirmation(lease, *round);
-        co_return SentRound{round, {}, lease->changes_begun()};
+        sent.round = round;
+        sent.changes = lease->changes_begun();
+        co_return sent;
     }
 
     /// Sets ExtensionRound::confirmed if a quorum has said yes.
