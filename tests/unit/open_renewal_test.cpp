@@ -213,6 +213,17 @@ TEST_F(OpenRenewal, R76_a_late_confirmation_leads_to_the_restore) {
     EXPECT_EQ(world.handed_to(1, "extend").size(), 1U);
 }
 
+// Each renewal takes so long that the next one is due when it ends.
+TEST_F(OpenRenewal, R52_the_next_renewal_carries_a_raise_that_finds_no_gap) {
+    world[1]->round_trip = 4s;
+    client.pass(3s);
+    world.erase(2, "name");
+    world.put(2, detail::fence_key("name"), std::to_string(lease->grant->fences[0] + 1'000'000), 1h);
+    client.pass(30s);
+    EXPECT_GT(remaining(), 0ns);
+    EXPECT_EQ(world.count_holding("name"), 3U);
+}
+
 TEST_F(OpenRenewal, R53_a_short_lease_does_not_wait_for_the_answers_to_long_ones) {
     for (int i = 0; i < 200; ++i) hold(std::to_string(i), 1min);
     const auto unlock = client.start_unlock(lease);

@@ -176,10 +176,11 @@ class Extender {
     /// Asks whether a quorum still has the lease; finish_confirmation() says whether it does. Unless
     /// `raise_to` is 0, it also raises the ceiling to that number, or to the pending one (R52). It queues
     /// with the extensions, because the nodes would deny an extension that carries the old ceiling after the
-    /// raise. It sends nothing behind an open renewal, which confirms the lease too. Driver only.
+    /// raise. It sends nothing behind an open renewal, which confirms the lease too; the next renewal then
+    /// carries the raise. Driver only.
     Task<SentRound> confirm(LeasePtr lease, std::int64_t raise_to) {
         SentRound sent;
-        if (lease->grant->late_renewal != nullptr) co_return sent;
+        if (raise_to == 0 && lease->grant->late_renewal) co_return sent;
         const Patience patience{rounds_.patience_for(*lease).ttl, /*uses_long_timeout=*/true};
         Change change{rounds_.end_of(scheduler_.now(), patience)};
         const auto begin = [&] { return lease->begin_change(change, scheduler_.now()); };
@@ -187,8 +188,8 @@ class Extender {
         if (start == ChangeStart::busy) start = co_await begin_in_order(scheduler_, *lease, change, begin);
         if (start != ChangeStart::begun) co_return sent;
         const ChangeGuard guard{scheduler_, events_, *lease};
-        if (lease->has_open_renewal(scheduler_.now())) co_return sent;  // the one that it waited for
         if (raise_to != 0 && !lease->begin_raise(raise_to, scheduler_.now())) co_return sent;
+        if (lease->grant->late_renewal || lease->has_open_renewal(scheduler_.now())) co_return sent;
 
         const Ref<ExtensionRound> round = rounds_.confirm(*lease);
         round->patience = patience;
