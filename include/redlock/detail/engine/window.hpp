@@ -14,7 +14,7 @@
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
-#include "redlock/detail/engine/longer_route.hpp"
+#include "redlock/detail/engine/renewal_gauge.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/backlog_shares.hpp"
 
@@ -70,7 +70,7 @@ class AdmissionWindow {
     [[nodiscard]] Ref<Ticket> next(TimePoint now) {
         for (State& lane : lanes_) {
             if (!lane.has_waiting()) continue;
-            lane.bring_next_to_front(now);
+            lane.bring_next_to_front(now, gauge_.answer_time());
             if (lane.waiting.empty() || room_ == 0 || lane.count == lane.count_max) continue;
             if (!lane.has_width_for(*lane.waiting[0].ticket)) continue;
             Ref<Ticket> ticket = lane.pop().ticket;
@@ -81,10 +81,8 @@ class AdmissionWindow {
             ticket->is_listed = false;
             ticket->has_room = true;
             ticket->place = lane.load;
-            const bool is_tighter =
-                ticket->longest_queue <= tightest_.longest_queue || tightest_.until < now.reading(0).count();
-            if (ticket->lane == Lane::renewals && is_tighter)
-                tightest_ = {ticket->longest_queue, ticket->rank};
+            if (ticket->lane == Lane::renewals)
+                gauge_.on_sent(ticket->longest_queue, ticket->rank, now.reading(0).count());
             return ticket;
         }
         return nullptr;
@@ -144,9 +142,8 @@ class AdmissionWindow {
         double width = usual_width;  ///< the load at which tasks begin to wait
         std::size_t count = 0;
         std::size_t load = 0;
-        std::int64_t latest_rank = 0;             ///< among the admitted tasks
-        std::chrono::nanoseconds answer_time{0};  ///< the longest of the last few renewals
-        std::vector<Entry> waiting{};             ///< a heap
+        std::int64_t latest_rank = 0;   ///< among the admitted tasks
+        std::vector<Entry> waiting{};   ///< a heap
         std::vector<Entry> too_late{};  ///< renewals that an answer would not save; the latest is last
 
         [[nodiscard]] bool has_waiting() const noexcept { return !waiting.empty() || !too_late.empty(); }
@@ -167,7 +164,7 @@ class AdmissionWindow {
 
         /// The lease that ends first goes first, unless it ends before an answer can arrive. It then goes
         /// only if no other waits, or if the nodes get faster.
-        void bring_next_to_front(TimePoint now) {
+        void bring_next_to_front(TimePoint now, std::chrono::nanoseconds answer_time) {
             const auto is_too_late = [&](const Entry& entry) {
                 const auto needed = answer_time * 5 / 4 + entry.ticket->longest_queue / 4;
                 return entry.ticket->lane == Lane::renewals && entry.rank < (now.reading(0) + needed).count();
@@ -211,14 +208,13 @@ class AdmissionWindow {
     bool adapt_renewals(const Ticket& ticket, const Latency& latency, bool is_pressed) noexcept {
         State& lane = of(Lane::renewals);
         const auto load = static_cast<double>(ticket.load);
-        lane.answer_time = std::max(latency.took, lane.answer_time * 7 / 8);
         const double growth =
             std::max(1.0, static_cast<double>(lane.load) / static_cast<double>(ticket.place));
-        const bool is_too_long = latency.queued && growth * *latency.queued > tightest_.longest_queue;
-        if (route_.explains(latency.took, ticket.place / ticket.load, is_too_long)) {
+        const Congestion found = gauge_.on_answer(latency, ticket.place / ticket.load, growth);
+        if (found == Congestion::distance) {
             lane.width = std::max(lane.width, lane.usual_width);
             lane.widen(load, ticket);
-        } else if (is_too_long) {
+        } else if (found == Congestion::queue) {
             const double least = std::clamp(static_cast<double>(of(Lane::calls).load), 1.0, lane.usual_width);
             if (!lane.has_waiting()) lane.width = std::min(lane.width, static_cast<double>(lane.load));
             lane.width = std::max(least, lane.width - load / 2);
@@ -230,14 +226,7 @@ class AdmissionWindow {
         return true;
     }
 
-    /// All renewals share one queue at the nodes, so the shortest lease limits it, for as long as it lasts.
-    struct Tightest {
-        std::chrono::nanoseconds longest_queue{0};
-        std::int64_t until = INT64_MIN;
-    };
-
-    Tightest tightest_;
-    LongerRoute route_;
+    RenewalGauge gauge_;
     std::size_t room_;  ///< for more tasks of any lane; the rest of the backlog is for blocking calls
     std::array<State, 4> lanes_;
     std::uint64_t arrivals_ = 0;

@@ -22,8 +22,8 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 struct Latency {
     std::chrono::nanoseconds took{0};
     bool is_slow = true;  ///< far above that node's round trip, or the round has timed out
-    /// How long the request has waited in line, if the node worked through our earlier ones meanwhile. A long
-    /// route or a slow disk delays them all alike, and leaves this empty.
+    /// How long the request may have waited in line. It is empty unless the node answered earlier ones
+    /// meanwhile, at separate times. A slow disk answers them all at once.
     std::optional<std::chrono::nanoseconds> queued{};
 };
 
