@@ -2,6 +2,7 @@
 // Deadlines in order.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <utility>
@@ -25,7 +26,7 @@ struct Timer : Counted {
 
 /// Orders entries by deadline and keeps them alive. `Entry` derives from Timer.
 ///
-/// It has one binary heap per reading of the clock, because a deadline has passed as soon as any reading
+/// It has one heap per reading of the clock, because a deadline has passed as soon as any reading
 /// says so, and the readings may order the entries differently. Unlike std::priority_queue it can remove
 /// any entry.
 template <class Entry>
@@ -87,6 +88,9 @@ class Timers {
     };
     using Heap = std::vector<Item>;
 
+    /// Each level that an item passes costs a write to another entry, so the heaps are shallow.
+    static constexpr std::size_t children = 4;
+
     [[nodiscard]] static bool is_before(TimePoint a, TimePoint b, std::size_t h) noexcept {
         return a.reading(h) < b.reading(h);
     }
@@ -114,11 +118,14 @@ class Timers {
             heap[at].deadline = with.deadline;
             heap[at].entry.swap(with.entry);
         };
-        for (; at > 0 && is_before(item.deadline, heap[(at - 1) / 2].deadline, h); at = (at - 1) / 2)
-            fill_gap(heap[(at - 1) / 2]);
-        for (std::size_t child = 2 * at + 1; child < heap.size(); child = 2 * at + 1) {
-            if (child + 1 < heap.size() && is_before(heap[child + 1].deadline, heap[child].deadline, h))
-                ++child;
+        for (; at > 0 && is_before(item.deadline, heap[(at - 1) / children].deadline, h);
+             at = (at - 1) / children)
+            fill_gap(heap[(at - 1) / children]);
+        for (std::size_t first = children * at + 1; first < heap.size(); first = children * at + 1) {
+            std::size_t child = first;
+            for (std::size_t other = first + 1; other < std::min(first + children, heap.size()); ++other) {
+                if (is_before(heap[other].deadline, heap[child].deadline, h)) child = other;
+            }
             if (!is_before(heap[child].deadline, item.deadline, h)) break;
             fill_gap(heap[child]);
             at = child;

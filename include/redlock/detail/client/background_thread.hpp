@@ -14,6 +14,7 @@
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/lazy.hpp"
+#include "redlock/detail/base/recycler.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/base/threads.hpp"
@@ -139,11 +140,14 @@ class BackgroundThread final {
 
     void run() {
         std::uint64_t unfinished_before = 0;
+        std::optional<Recycler> recycler;
         for (;;) {
             std::optional<TimePoint> due = renewer_.run_due();
             // If more leases are due already, no wait below would read the replies.
             if (due && has_passed(*due, engine_.now())) static_cast<void>(engine_.try_take_turn());
             const bool is_renewing = renewer_.tasks() > 0;
+            if (is_renewing && !recycler) recycler.emplace();
+            if (!is_renewing && !is_next_batch(due)) recycler.reset();
             // The background tasks of renewed leases must not wait for a caller or a busy event loop.
             const bool has_background_tasks = engine_.has_background_tasks() && renewer_.renews_any();
             std::unique_lock lock{mutex_};
@@ -171,6 +175,11 @@ class BackgroundThread final {
                 sleep(lock, due);
             }
         }
+    }
+
+    /// While batches of renewals follow each other, each reuses the memory of the last.
+    [[nodiscard]] bool is_next_batch(const std::optional<TimePoint>& due) const {
+        return due && has_passed(*due, engine_.now() + 2 * Renewer<>::earliest);
     }
 
     /// Waits in the engine like any caller: for renewals and background tasks, or until the engine is idle.

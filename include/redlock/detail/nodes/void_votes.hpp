@@ -27,7 +27,7 @@ inline void apply_quarantine(const Round& round, const Eligibility& eligibility,
 /// last extended. A no still counts, because the key is gone (R35).
 inline void apply_clock_jump(const Round& round, std::size_t node, const ClockWatch& clock_watch,
                              Ballot& answer) {
-    if (!round.granted_by || answer.vote != Vote::granted) return;
+    if (!clock_watch.last_jump() || !round.granted_by || answer.vote != Vote::granted) return;
     const RoundSummary& granted =
         round.keys->last_extension ? *round.keys->last_extension : *round.granted_by;
     if (clock_watch.jumped() - granted.ballots[node].clock_jumped <= granted.drift) return;

@@ -187,6 +187,8 @@ class Renewer {
 
     /// How many leases a thread may deal with before it reads replies again.
     static constexpr std::size_t batch = 1024;
+    /// How early a renewal may come, to share a write with others.
+    static constexpr std::chrono::nanoseconds earliest = std::chrono::milliseconds{20};
 
    private:
     using Lock = std::unique_lock<std::mutex>;
@@ -425,8 +427,7 @@ class Renewer {
     /// that are renewed together stay together, so a batch is limited to a small part of the backlog.
     [[nodiscard]] bool is_almost_due(const Lease& lease, TimePoint now, std::size_t in_batch) const {
         if (in_batch >= BacklogShares{scheduler_.options().backlog}.early_renewals()) return false;
-        const auto early_max =
-            std::min<std::chrono::nanoseconds>(std::chrono::milliseconds{20}, lease.remaining(now) / 128);
+        const auto early_max = std::min(earliest, lease.remaining(now) / 128);
         return has_come(lease.renew_at, now + early_max) && can_renew(lease, now);
     }
 
