@@ -31,17 +31,18 @@ inline void draw_capacity(Plan& plan) {
 
     plan.lock_count = static_cast<std::uint32_t>(capacity * load_percent / 100);
     plan.taken_over = validity / 3;
-    plan.losses_allowed = is_overload ? plan.lock_count - static_cast<std::uint32_t>((3 * capacity + 3) / 4)
-                                      : plan.lock_count / 200;
+    plan.locks_served =
+        static_cast<std::uint32_t>(is_overload ? (3 * capacity + 3) / 4 : capacity * 85 / 100);
 
-    // The renewals of one round trip are under way before the client can know. They wait at the nodes, which
-    // uses up their validity.
-    if (is_overload)
-        plan.losses_allowed +=
-            static_cast<std::uint32_t>(plan.lock_count * plan.longest_round_trip() / plan.taken_over);
-
-    const Instant all_taken = Plan::warm_up_at + plan.taken_over + plan.time_to_confirm();
-    const Instant at = all_taken + random.between(Instant{0}, plan.taken_over);
+    Instant at = Plan::warm_up_at + plan.taken_over + plan.time_to_confirm();
+    if (load_percent <= 60) {  // a longer route looks like a queue, but a narrower lane would lose the locks
+        const std::int64_t one_way_us = random.between(0, 1000 * plan.ttl.count() / 50);
+        for (std::uint32_t node = 0; node < plan.node_count; ++node)
+            plan.faults.push_back(
+                {.kind = Fault::Kind::detour, .at = at, .node = node, .amount = one_way_us});
+        at += plan.ttl;
+    }
+    at += random.between(Instant{0}, plan.taken_over);
     const Instant lasts = random.between(2 * Instant{plan.ttl}, 4 * Instant{plan.ttl});
     for (std::uint32_t node = 0; node < plan.node_count; ++node) {
         plan.faults.push_back(

@@ -49,6 +49,7 @@ class KeptLocks {
     }
 
     void add(SimLeasePtr lease) {
+        granted_at_.push_back(now_);
         leases_.push_back({std::move(lease), now_, given(!has_time_to_spread(), Excuse::new_lock)});
     }
 
@@ -82,12 +83,18 @@ class KeptLocks {
         leases_.erase(kept);
     }
 
-    /// Call it when all leases are given up.
+    /// Call it when all leases are given up. The renewals of one round trip are under way before the client
+    /// can know that the rate has fallen. They gain little and take the nodes' time, so they count as further
+    /// locks.
     void check_losses() {
-        if (losses_ <= plan_.losses_allowed) return;
+        if (losses_ == 0) return;
+        const std::size_t load = plan_.lock_count + most_granted_within(plan_.longest_round_trip());
+        const std::size_t allowed =
+            plan_.lock_count / 200 + load - std::min<std::size_t>(load, plan_.locks_served);
+        if (losses_ <= allowed) return;
         history_.report(Property::kept, std::to_string(losses_) + " of " + std::to_string(plan_.lock_count) +
                                             " renewed locks were lost, but the capacity allows only " +
-                                            std::to_string(plan_.losses_allowed) + " losses");
+                                            std::to_string(allowed) + " losses");
     }
 
     /// Checks the leases that were held at the end of the outage. A lock that every node has is no longer
@@ -121,6 +128,13 @@ class KeptLocks {
     [[nodiscard]] std::size_t count() const noexcept { return count_; }
 
    private:
+    [[nodiscard]] std::size_t most_granted_within(Instant time) const {
+        std::ptrdiff_t most = 0;
+        for (auto first = granted_at_.begin(); first != granted_at_.end(); ++first)
+            most = std::max(most, std::lower_bound(first, granted_at_.end(), *first + time) - first);
+        return static_cast<std::size_t>(most);
+    }
+
     struct Kept {
         SimLeasePtr lease;
         Instant since;
@@ -168,6 +182,7 @@ class KeptLocks {
     History& history_;
     std::vector<Kept> leases_;
     std::vector<std::string> released_;
+    std::vector<Instant> granted_at_;
     std::size_t count_ = 0;
     std::size_t losses_ = 0;  ///< if the nodes' rate is low
 };

@@ -72,6 +72,11 @@ class Links {
         for_each(links, [=](Link& link) { link.echo_until = std::max(link.echo_until, until); });
     }
 
+    void lengthen(std::uint32_t node, Instant by) {
+        for (std::uint32_t client = 0; client < Plan::clients_max; ++client)
+            between(client, node).distance += by;
+    }
+
     /// Ends all long delays. From now on the network is healthy.
     void calm_down() noexcept {
         is_calm_ = true;

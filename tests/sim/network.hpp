@@ -139,6 +139,7 @@ class Network {
                 fault.is_full_node() ? nodes_[fault.node].fill(until) : nodes_[fault.node].refuse(until);
                 break;
             case Kind::stale_keys: nodes_[fault.node].take_stale_keys(fault.lasts); break;
+            case Kind::detour: links_.lengthen(fault.node, std::chrono::microseconds{fault.amount}); break;
             case Kind::low_rate:
                 work_[fault.node].limit(std::chrono::microseconds{fault.amount}, until);
                 break;

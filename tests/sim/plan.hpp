@@ -68,13 +68,14 @@ struct Fault {
         slow_disk,   ///< for a while, each fsync of a node takes `amount` microseconds; see Disk
         low_rate,    ///< for a while, a node needs `amount` microseconds for each request; see WorkQueue
         stale_keys,  ///< a node has a dead holder's keys in place of its locks, and they last a while
+        detour,      ///< from now on, a node is `amount` microseconds farther away
     };
-    static constexpr std::size_t kind_count = 37;
+    static constexpr std::size_t kind_count = 38;
     /// These kinds occur only at Depth::messages, because TCP neither repeats nor drops data, and
     /// large schedules have no other depth.
     [[nodiscard]] static constexpr bool is_of_messages(Kind kind) noexcept {
         return kind == Kind::duplicate || kind == Kind::notice_lost || kind == Kind::notice_late ||
-               kind == Kind::low_rate || kind == Kind::stale_keys;
+               kind == Kind::low_rate || kind == Kind::stale_keys || kind == Kind::detour;
     }
     [[nodiscard]] static constexpr bool is_of_streams(Kind kind) noexcept {
         return kind >= Kind::dead && !is_of_keeping(kind);
@@ -145,7 +146,8 @@ struct Fault {
                                                                     "client throttled",
                                                                     "slow disk",
                                                                     "low rate",
-                                                                    "a dead holder's keys"};
+                                                                    "a dead holder's keys",
+                                                                    "detour"};
     return names[static_cast<std::size_t>(kind)];
 }
 
@@ -322,7 +324,7 @@ struct Plan {
     std::uint32_t lock_width = 1;        ///< the resources of each
     Instant service_time{0};             ///< how long a node works on each resource of a request
     Instant taken_over{0};               ///< the locks are taken evenly over this time; if 0, at once
-    std::uint32_t losses_allowed = 0;    ///< of the locks that must be kept, if the nodes' rate is low
+    std::uint32_t locks_served = 0;      ///< how many must be kept while the nodes' rate is low
     std::uint32_t failures_allowed = 0;  ///< for a Survivor, like the next two
     bool renews = false;
     bool exits = false;  ///< it leaves the release to the destructors

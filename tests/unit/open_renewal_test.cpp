@@ -224,6 +224,15 @@ TEST_F(OpenRenewal, R52_the_next_renewal_carries_a_raise_that_finds_no_gap) {
     EXPECT_EQ(world.count_holding("name"), 3U);
 }
 
+TEST_F(OpenRenewal, R52_a_late_answer_to_a_restore_still_leads_to_the_raise) {
+    client.pass(3s);
+    for (const std::size_t node : {0U, 1U, 2U}) world[node]->round_trip = 1500ms;
+    world.erase(2, "name");
+    world.put(2, detail::fence_key("name"), std::to_string(lease->grant->fences[0] + 1'000'000), 1h);
+    client.pass(20s);
+    EXPECT_EQ(world.count_holding("name"), 3U);
+}
+
 TEST_F(OpenRenewal, R53_a_short_lease_does_not_wait_for_the_answers_to_long_ones) {
     for (int i = 0; i < 200; ++i) hold(std::to_string(i), 1min);
     const auto unlock = client.start_unlock(lease);
@@ -238,15 +247,29 @@ TEST_F(OpenRenewal, R53_a_short_lease_does_not_wait_for_the_answers_to_long_ones
     }
 }
 
+struct Route {
+    int locks;
+    std::chrono::milliseconds spread;  ///< between two grants
+    std::chrono::milliseconds round_trip;
+};
+
+struct LongerRoute : OpenRenewal, testing::WithParamInterface<Route> {};
+
 // Each answer follows those to earlier renewals, as it would in a queue.
-TEST_F(OpenRenewal, R53_a_longer_route_does_not_pass_for_a_queue) {
+TEST_P(LongerRoute, R53_does_not_pass_for_a_queue) {
     std::vector<HandDriven::LeasePtr> leases;
-    leases.reserve(100);
-    for (int i = 0; i < 100; ++i) leases.push_back(hold(std::to_string(i), 3s));
-    for (const std::size_t node : {0U, 1U, 2U}) world[node]->round_trip = 250ms;
+    for (int i = 0; i < GetParam().locks; ++i) {
+        leases.push_back(hold(std::to_string(i), 3s));  // NOLINT(*-inefficient-vector-operation)
+        client.pass(GetParam().spread);
+    }
+    for (const std::size_t node : {0U, 1U, 2U}) world[node]->round_trip = GetParam().round_trip;
     client.pass(7s);
     for (const auto& each : leases) ASSERT_GT(each->remaining(world.clock.point()), 0ns);
 }
+
+INSTANTIATE_TEST_SUITE_P(Loads, LongerRoute,
+                         testing::Values(Route{100, 0ms, 250ms}, Route{12, 80ms, 500ms},
+                                         Route{200, 4ms, 110ms}));
 
 }  // namespace
 }  // namespace redlock::test

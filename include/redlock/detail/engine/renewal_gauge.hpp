@@ -1,75 +1,132 @@
 // SPDX-License-Identifier: Apache-2.0
-// Finds out why renewals are slow, so that the AdmissionWindow can size their lane (R53).
+// Estimates how many renewals the nodes can serve at once, for the width of their lane (R53).
 #pragma once
 
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
+#include <utility>
 
 #include "redlock/detail/nodes/key_records.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// What the time of a renewal says about the nodes.
-enum class Congestion : std::uint8_t {
-    none,
-    queue,     ///< the next renewal would wait there for too long
-    distance,  ///< it looked like a queue, but the route has become longer
+/// What the AdmissionWindow must know about a renewal.
+struct RenewalNeeds {
+    std::chrono::nanoseconds ttl{0};
+    std::chrono::nanoseconds patience{0};
 };
 
-/// All times are first readings of the clock. Driver only.
+/// Where a task stood in its lane when it was admitted.
+struct Place {
+    std::uint64_t number = 0;  ///< counts the lane's tasks
+    std::size_t load = 1;      ///< the lane's, with this task
+};
+
+/// Why a renewal took its time, and which width would suit that.
+struct Fit {
+    enum class Cause : std::uint8_t {
+        unknown,
+        distance,  ///< the lane has had `width` in flight without a queue
+        queue,     ///< `width` keeps the nodes busy, and more would only wait there
+    };
+
+    Cause cause = Cause::unknown;
+    double width = 0;
+};
+
+/// A queue at the nodes calls for a narrow lane, and a route that has become longer for a wide one. Both
+/// first show as a *delay* beyond the best round trip. A wrong guess loses locks, so the gauge waits until a
+/// delay has built up to the patience. The nodes then count as *overloaded*, until the delay is gone or turns
+/// out to be distance. Driver only.
 class RenewalGauge {
    public:
     /// All renewals share one queue at the nodes, so the shortest lease limits it, for as long as it lasts.
-    void on_sent(std::chrono::nanoseconds longest_queue, std::int64_t lease_ends, std::int64_t now) noexcept {
-        if (longest_queue > longest_queue_ && limit_ends_ >= now) return;
-        longest_queue_ = longest_queue;
-        limit_ends_ = lease_ends;
+    void on_sent(const RenewalNeeds& needs, std::int64_t lease_ends, std::int64_t now) noexcept {
+        if (needs.patience > patience_ && patience_ends_ >= now) return;
+        patience_ = needs.patience;
+        patience_ends_ = lease_ends;
     }
 
-    /// Takes the answer to a request that was one of `in_flight`. The load has since grown by `growth`.
-    [[nodiscard]] Congestion on_answer(const Latency& latency, std::size_t in_flight,
-                                       double growth) noexcept {
-        answer_time_ = std::max(latency.took, answer_time_ * 7 / 8);
-        const bool seems_queued = latency.queued && growth * *latency.queued > longest_queue_;
-        if (is_distance(latency.took, in_flight, seems_queued)) return Congestion::distance;
-        return seems_queued ? Congestion::queue : Congestion::none;
+    /// Takes the answer to a renewal that was admitted at `place`. `last` is where the lane stands now.
+    [[nodiscard]] Fit on_answer(const Latency& latency, Place place, Place last, bool others_wait) noexcept {
+        const std::chrono::nanoseconds took = latency.took;
+        answer_time_ = std::max(took, answer_time_ * 7 / 8);
+        distance_ = std::min(distance_, took);
+        const std::chrono::nanoseconds delay = took - std::max(latency.least, distance_) * 5 / 4;
+        const bool is_delayed = delay > patience_ / 8;
+
+        spell_ = is_delayed ? spell_.with(took, last) : Spell{};
+        const bool is_step = spell_.is_flat() && delay > patience_ / 2;
+        if (!peak_ && latency.has_queued && !is_step && forecast(place, last) * delay > patience_)
+            peak_ = Peak{};
+        if (!is_delayed && !others_wait) peak_.reset();
+
+        if (peak_ ? peak_->shows_distance(took, place, last) : is_step && place.number > spell_.began) {
+            distance_ = took;
+            const std::size_t width = std::exchange(peak_, std::nullopt).value_or(Peak{}).load;
+            return {Fit::Cause::distance, static_cast<double>(width)};
+        }
+        if (!peak_ || !latency.has_queued || !is_delayed)
+            return {took < distance_ * 3 / 2 ? Fit::Cause::distance : Fit::Cause::unknown};
+        // The nodes have served this load in this time.
+        const std::chrono::duration<double> aim = took - delay + patience_ / 4;
+        return {Fit::Cause::queue, static_cast<double>(place.load) * (aim / took)};
     }
 
     /// Returns the longest time of the last few renewals.
     [[nodiscard]] std::chrono::nanoseconds answer_time() const noexcept { return answer_time_; }
 
    private:
-    /// With fewer in flight, the queue of a whole fleet would pass for distance.
-    static constexpr std::size_t fewest = 8;
+    /// With fewer in flight, a lane cannot test a delay by narrowing: the queue of a whole fleet would pass
+    /// for distance.
+    static constexpr std::size_t few = 8;
 
-    struct Sample {
-        std::size_t in_flight = 0;
-        std::chrono::nanoseconds took{0};
+    /// A run of delayed answers. A queue builds up, and a route changes in one step.
+    struct Spell {
+        std::uint64_t began = 0;  ///< the last Place::number by then
+        std::chrono::nanoseconds least{0};
+        std::chrono::nanoseconds most{0};
+
+        [[nodiscard]] Spell with(std::chrono::nanoseconds took, Place last) const noexcept {
+            // The requests that were under way during the step have met half of it.
+            const bool is_second_half = is_flat() && took > most * 3 / 2 && took <= most * 17 / 8;
+            if (began == 0 || is_second_half) return {last.number, took, took};
+            return {began, std::min(least, took), std::max(most, took)};
+        }
+        [[nodiscard]] bool is_flat() const noexcept { return most <= least * 3 / 2; }
     };
 
-    /// Both look the same until fewer requests are sent: a queue of our own then shrinks, and distance does
-    /// not.
-    [[nodiscard]] bool is_distance(std::chrono::nanoseconds took, std::size_t in_flight,
-                                   bool seems_queued) noexcept {
-        distance_ = std::min(distance_, took);
-        const bool has_narrowed = widest_.in_flight >= fewest && 3 * in_flight <= 2 * widest_.in_flight;
-        if (seems_queued && has_narrowed && took >= widest_.took * 7 / 8) distance_ = took;
-        const bool is_explained = took < distance_ * 3 / 2;
-        if (is_explained || !seems_queued) {
-            widest_ = {};
-        } else if (in_flight >= widest_.in_flight) {
-            widest_ = {in_flight, took};
+    /// The largest load and the longest time since the answers last became twice as fast.
+    struct Peak {
+        std::size_t load = 0;
+        std::uint64_t until = 0;  ///< the last Place::number when that load was answered
+        std::chrono::nanoseconds took{0};
+
+        /// A queue shrinks with the load, and distance does not.
+        [[nodiscard]] bool shows_distance(std::chrono::nanoseconds time, Place place, Place last) noexcept {
+            if (2 * time < took) *this = {};
+            if (place.load > load) *this = {place.load, last.number, took};
+            took = std::max(took, time);
+            return load >= few && 4 * place.load <= load && place.number > until;
         }
-        return is_explained;
+    };
+
+    /// Returns by what factor a delay may still grow, with the load. Only a lane that can test it acts that
+    /// early.
+    [[nodiscard]] static double forecast(Place place, Place last) noexcept {
+        if (place.load < few) return 1;
+        return 2 * std::clamp(static_cast<double>(last.load) / static_cast<double>(place.load), 1.0, 3.0);
     }
 
-    std::chrono::nanoseconds longest_queue_{0};
-    std::int64_t limit_ends_ = INT64_MIN;
+    std::chrono::nanoseconds patience_{0};
+    std::int64_t patience_ends_ = INT64_MIN;  ///< the first reading of the clock, like Ticket::rank
     std::chrono::nanoseconds answer_time_{0};
-    Sample widest_;                         ///< since the lane began to narrow
     std::chrono::nanoseconds distance_{0};  ///< 0 until a longer route is found
+    Spell spell_;
+    std::optional<Peak> peak_;  ///< set while the nodes are overloaded
 };
 
 }}}  // namespace redlock::detail

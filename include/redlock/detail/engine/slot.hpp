@@ -39,8 +39,7 @@ class Slot {
 
     /// Sets how long the next `co_await slot` waits. If the last one has timed out, the place in line stays.
     void wait_until(TimePoint until) noexcept { until_ = until; }
-    /// See Ticket.
-    void limit_queue(std::chrono::nanoseconds longest) noexcept { longest_queue_ = longest; }
+    void set_needs(RenewalNeeds needs) noexcept { needs_ = needs; }
 
     /// Adapts the AdmissionWindow to a round that was sent with this permission.
     void learn_from(const RoundSummary& round, bool is_pressed = false) {
@@ -68,7 +67,7 @@ class Slot {
         ticket_->lane = lane_;
         ticket_->rank = rank_;
         ticket_->load = load_;
-        ticket_->longest_queue = longest_queue_;
+        ticket_->needs = needs_;
         scheduler_.suspend(ticket_, call_).await_suspend(continuation);
     }
 
@@ -87,7 +86,7 @@ class Slot {
     const Lane lane_;
     const std::int64_t rank_;
     const std::size_t load_;
-    std::chrono::nanoseconds longest_queue_{0};
+    RenewalNeeds needs_;
     Ref<Ticket> ticket_;
 };
 

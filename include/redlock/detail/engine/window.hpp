@@ -32,13 +32,12 @@ struct Ticket final : Suspended {
     Lane lane{};
     std::int64_t rank = 0;  ///< the lowest goes first; for a lease, it is the end of the validity
     std::size_t load = 1;   ///< the number of resources, because a node's work grows with it
-    /// For a renewal: how long it may queue at the nodes, where waiting uses up validity.
-    std::chrono::nanoseconds longest_queue{0};
+    RenewalNeeds needs;     ///< only for a renewal
 
     // The window sets the rest.
     bool is_listed = false;  ///< it is in its lane's queue, where it stays if its task waits again
     bool has_room = false;   ///< it counts against the backlog
-    std::size_t place = 1;   ///< the load of its lane once it was admitted
+    Place place;
 };
 
 /// Thousands of tasks may start at once. Those beyond what keeps the nodes busy would only queue there and
@@ -76,13 +75,13 @@ class AdmissionWindow {
             Ref<Ticket> ticket = lane.pop().ticket;
             --room_;
             ++lane.count;
-            lane.latest_rank = lane.load == 0 ? ticket->rank : std::max(lane.latest_rank, ticket->rank);
+            lane.latest_rank = std::max(lane.latest_rank, ticket->rank);
             lane.load += ticket->load;
             ticket->is_listed = false;
             ticket->has_room = true;
-            ticket->place = lane.load;
+            ticket->place = {++lane.admitted, lane.load};
             if (ticket->lane == Lane::renewals)
-                gauge_.on_sent(ticket->longest_queue, ticket->rank, now.reading(0).count());
+                gauge_.on_sent(ticket->needs, ticket->rank, now.reading(0).count());
             return ticket;
         }
         return nullptr;
@@ -112,6 +111,7 @@ class AdmissionWindow {
         give_back_room(ticket);
         REDLOCK_ASSERT(of(ticket.lane).load >= ticket.load);
         of(ticket.lane).load -= ticket.load;
+        if (ticket.rank == of(ticket.lane).latest_rank) of(ticket.lane).latest_rank = INT64_MIN;
     }
 
     void start_slowly(Lane lane) noexcept { of(lane).width = of(lane).usual_width; }
@@ -142,9 +142,10 @@ class AdmissionWindow {
         double width = usual_width;  ///< the load at which tasks begin to wait
         std::size_t count = 0;
         std::size_t load = 0;
-        std::int64_t latest_rank = 0;   ///< among the admitted tasks
-        std::vector<Entry> waiting{};   ///< a heap
-        std::vector<Entry> too_late{};  ///< renewals that an answer would not save; the latest is last
+        std::uint64_t admitted = 0;
+        std::int64_t latest_rank = INT64_MIN;  ///< among the admitted tasks
+        std::vector<Entry> waiting{};          ///< a heap
+        std::vector<Entry> too_late{};         ///< renewals that an answer would not save; the latest is last
 
         [[nodiscard]] bool has_waiting() const noexcept { return !waiting.empty() || !too_late.empty(); }
         [[nodiscard]] bool is_widened() const noexcept {
@@ -153,7 +154,8 @@ class AdmissionWindow {
 
         /// A short lease must not wait for the answers to long ones, so it gets a second width.
         [[nodiscard]] bool has_width_for(const Ticket& ticket) const noexcept {
-            const bool overtakes = ticket.lane == Lane::renewals && ticket.rank < latest_rank;
+            const bool overtakes =
+                ticket.lane == Lane::renewals && ticket.rank + ticket.needs.ttl.count() < latest_rank;
             return ticket.rank == Ticket::urgent || static_cast<double>(load) < (overtakes ? 2 : 1) * width;
         }
 
@@ -166,7 +168,7 @@ class AdmissionWindow {
         /// only if no other waits, or if the nodes get faster.
         void bring_next_to_front(TimePoint now, std::chrono::nanoseconds answer_time) {
             const auto is_too_late = [&](const Entry& entry) {
-                const auto needed = answer_time * 5 / 4 + entry.ticket->longest_queue / 4;
+                const auto needed = answer_time * 5 / 4 + entry.ticket->needs.patience / 8;
                 return entry.ticket->lane == Lane::renewals && entry.rank < (now.reading(0) + needed).count();
             };
             while (!too_late.empty() && !is_too_late(too_late.back())) push(pop_too_late());
@@ -202,23 +204,21 @@ class AdmissionWindow {
 
     [[nodiscard]] State& of(Lane lane) noexcept { return lanes_[static_cast<std::size_t>(lane)]; }
 
-    /// If the next renewal would queue for too long, the width halves with each round trip, down to one, but
-    /// renewals get no less than the asynchronous calls take. If a slow answer has not queued, or leases are
-    /// running short, only more at once can help. Returns false if neither applies.
+    /// The width may fall to one, but renewals get no less than the asynchronous calls take. If a slow answer
+    /// has not queued, or leases are running short, only more at once can help. Returns false if the usual
+    /// rule applies.
     bool adapt_renewals(const Ticket& ticket, const Latency& latency, bool is_pressed) noexcept {
         State& lane = of(Lane::renewals);
         const auto load = static_cast<double>(ticket.load);
-        const double growth =
-            std::max(1.0, static_cast<double>(lane.load) / static_cast<double>(ticket.place));
-        const Congestion found = gauge_.on_answer(latency, ticket.place / ticket.load, growth);
-        if (found == Congestion::distance) {
-            lane.width = std::max(lane.width, lane.usual_width);
-            lane.widen(load, ticket);
-        } else if (found == Congestion::queue) {
+        const Fit fit =
+            gauge_.on_answer(latency, ticket.place, {lane.admitted, lane.load}, lane.has_waiting());
+        if (fit.cause == Fit::Cause::queue) {
             const double least = std::clamp(static_cast<double>(of(Lane::calls).load), 1.0, lane.usual_width);
-            if (!lane.has_waiting()) lane.width = std::min(lane.width, static_cast<double>(lane.load));
-            lane.width = std::max(least, lane.width - load / 2);
-        } else if (latency.is_slow && (!latency.queued || is_pressed || lane.width < lane.usual_width)) {
+            lane.width = std::max(least, fit.width);
+        } else if (fit.cause == Fit::Cause::distance) {
+            lane.width = std::max(lane.width, fit.width);
+            lane.widen(load, ticket);
+        } else if (latency.is_slow && (!latency.has_queued || is_pressed || lane.width < lane.usual_width)) {
             if (lane.has_waiting()) lane.widen(load / 4, ticket);
         } else {
             return false;

@@ -52,6 +52,9 @@ class KeyAcks {
 
     void on_no(std::size_t node, TimePoint asked) noexcept { nodes_[node].fail(Answer::no, asked); }
 
+    /// A restore has met this counter, which is above the ceiling.
+    void on_counter(std::size_t node, std::int64_t counter) noexcept { nodes_[node].drawn = counter; }
+
     /// The node did not get a request, or its answer is lost. If it has the keys, they may expire early.
     void on_missed(std::size_t node, TimePoint asked) noexcept {
         nodes_[node].fail(has_said_no(node) ? Answer::no : Answer::missed, asked);
@@ -68,7 +71,8 @@ class KeyAcks {
     /// Returns the DataEpoch number since which the node has had the keys without a gap, or 0.
     [[nodiscard]] std::uint64_t since(std::size_t node) const noexcept { return nodes_[node].since; }
 
-    /// Returns the largest fencing value that the acquire drew, or 0 once the node has accepted the ceiling.
+    /// Returns the largest fencing value that the acquire drew or a restore met, or 0 once the node has
+    /// accepted the ceiling.
     [[nodiscard]] std::int64_t drawn(std::size_t node) const noexcept { return nodes_[node].drawn; }
 
    private:

@@ -22,9 +22,10 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 struct Latency {
     std::chrono::nanoseconds took{0};
     bool is_slow = true;  ///< far above that node's round trip, or the round has timed out
-    /// How long the request may have waited in line. It is empty unless the node answered earlier ones
-    /// meanwhile, at separate times. A slow disk answers them all at once.
-    std::optional<std::chrono::nanoseconds> queued{};
+    /// The node has answered earlier requests meanwhile, at separate times. A slow disk answers them all at
+    /// once.
+    bool has_queued = false;
+    std::chrono::nanoseconds least{0};  ///< that node's best round trip since the login
 };
 
 /// The part of a round that is kept after its end.

@@ -484,6 +484,9 @@ class Node {
 
     void note_ack(const Round& round, const Ballot& answer) {
         if (!round.keys || round.key_lifetime.count() == 0) return;
+        if (answer.vote == Vote::absent && round.command.kind() == Command::Kind::restore &&
+            !answer.values.empty())
+            round.keys->acks.on_counter(index_, answer.values.front());
         if (answer.vote != Vote::granted) return round.keys->acks.on_no(index_, round.started);
         std::span<const std::int64_t> drawn;
         if (round.command.kind() == Command::Kind::acquire) drawn = answer.values;

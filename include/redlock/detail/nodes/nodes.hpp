@@ -330,9 +330,7 @@ class Nodes final : private NodeOwner {
         const std::chrono::nanoseconds took = awake_at_ - round.asked_at;
         const std::chrono::nanoseconds slack = std::chrono::nanoseconds{context_.options().node_timeout} / 8;
         const RoundTrip& trip = nodes_[i].round_trip;
-        Latency latency{took, took > trip.best() * 3 / 2 + slack};
-        if (has_queued) latency.queued = took - trip.least() * 3 / 2;
-        return latency;
+        return Latency{took, took > trip.best() * 3 / 2 + slack, has_queued, trip.least()};
     }
 
     void update_deadline(Round& round) {

@@ -48,7 +48,7 @@ Task<std::optional<TimePoint>> renew_once(Scheduler& scheduler, Extender<L>& ext
     const TimePoint ends = lease->valid_until();
     const auto patience = scheduler.deadlines().limit({ttl, /*uses_long_timeout=*/true});
     Slot slot = Slot::for_lease(scheduler, scheduler.detached_call(), Lane::renewals, ends, *lease->spec);
-    slot.limit_queue(patience / 2);
+    slot.set_needs({ttl, patience});
     for (TimePoint until = due + patience;;) {
         slot.wait_until(first_of(until, ends));
         const Verdict admitted = co_await slot;

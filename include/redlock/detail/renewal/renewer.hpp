@@ -325,7 +325,8 @@ class Renewer {
         const bool has_failed = failure && (lease.is_valid_at(now) || lease.was_revoked());
         // If a burst has overrun a node, the next one would too, so plan renewals at random, earlier times.
         const bool spreads = scheduler_.is_driver() && scheduler_.nodes().is_any_overrun();
-        const double earlier = spreads ? scheduler_.context().random_fraction() / 2 : 0;
+        const double earlier = std::max(spreads ? scheduler_.context().random_fraction() / 2 : 0,
+                                        until ? part_waited(lease, started, *until) : 0);
         Lock lock{mutex_};
         RenewalGroup& group = lease.grant->renewal;
         REDLOCK_ASSERT(group.is_renewing && tasks_ > 0);
@@ -377,6 +378,13 @@ class Renewer {
 
     [[nodiscard]] std::chrono::nanoseconds full_validity(const Lease& lease) const {
         return validity_of(lease.renewal->ttl, {}, scheduler_.options());
+    }
+
+    /// Returns the part of a period for which a renewal has waited for its slot, up to a half. Its next
+    /// renewal comes that much earlier, or leases that have once caught up together would stay a burst.
+    [[nodiscard]] double part_waited(const Lease& lease, TimePoint due, TimePoint until) const {
+        const std::chrono::duration<double> validity = full_validity(lease);
+        return std::min(0.5, (time_until(until, due) - validity) / (validity / 3));
     }
 
     /// Returns what is left of the validity when a renewal is due.

@@ -102,6 +102,8 @@ class Repairer {
 
    private:
     static constexpr std::chrono::nanoseconds shortest_pause = std::chrono::milliseconds{1};
+    static constexpr auto room_for_raises =
+        static_cast<std::int64_t>(fencing_token_max - (std::uint64_t{1} << 32U));
 
     /// Follows each start(), also one that sent nothing.
     void end(const Lease& lease) noexcept {
@@ -121,7 +123,7 @@ class Repairer {
         const ScopeExit on_end{[&] { end(*lease); }};
         const TimePoint began = scheduler_.now();
         TimePoint rival_since = began;
-        for (RestoreResult before;;) {
+        for (RestoreResult before = known_counter(*lease);;) {
             const RoundPtr round = co_await repair_once(lease, before, began);
             if (!round) co_return;
             const RestoreResult found{round->ballots};
@@ -134,6 +136,18 @@ class Repairer {
                 co_return pace_.note_foreign_keys(*lease, round->ballots);
             co_await scheduler_.sleep_until(scheduler_.now() + pause_after(waited), nullptr);
         }
+    }
+
+    /// The answer to the last restore may have come after its round had ended.
+    [[nodiscard]] RestoreResult known_counter(const Lease& lease) const {
+        RestoreResult known;
+        for (std::size_t i = 0; i < scheduler_.size(); ++i) {
+            const std::int64_t counter = lease.grant->acks.drawn(i);
+            if (lease.grant->acks.has_said_no(i) && counter > lease.ceiling_range().first &&
+                counter < room_for_raises)
+                known.counter = std::max(known.counter, counter);
+        }
+        return known;
     }
 
     /// Has a quorum confirm the lease unless one just has, raises the ceiling if `known` reports a counter,
@@ -207,8 +221,7 @@ class Repairer {
             largest = std::max(largest, lease.grant->acks.drawn(i));
         const auto margin = std::chrono::ceil<std::chrono::microseconds>(
             shortest_pause + 2 * std::min(elapsed, scheduler_.deadlines().round_time()));
-        constexpr auto room = static_cast<std::int64_t>(fencing_token_max - (std::uint64_t{1} << 32U));
-        return largest < room - margin.count() ? largest + margin.count() : 0;
+        return largest < room_for_raises - margin.count() ? largest + margin.count() : 0;
     }
 
     /// The pause is random, so that the retries do not stay in step with a rival that polls.

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+// Clients that renew their locks through an AdmissionWindow each, on one node that serves a request at a
+// time. It is small enough to run a whole fleet.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <deque>
+#include <map>
+#include <optional>
+#include <random>
+
+#include "redlock/detail/engine/window.hpp"
+#include "redlock/detail/nodes/round_trip.hpp"
+
+namespace redlock::test {
+
+class LaneModel {
+   public:
+    using Time = std::chrono::nanoseconds;
+
+    Time turn = std::chrono::microseconds{10};  ///< the node's time for each request
+    Time round_trip;
+    Time jitter{0};
+
+    LaneModel(std::size_t clients, Time ttl, Time trip_at_login = std::chrono::microseconds{100})
+        : round_trip{trip_at_login}, ttl_{ttl}, clients_(clients) {
+        for (Client& client : clients_) {
+            client.round_trip = detail::RoundTrip{trip_at_login};
+            client.checks_at = random_below(check_interval);
+        }
+    }
+
+    /// Adds locks whose renewals are spread evenly over the next period.
+    void take(std::size_t locks) {
+        for (std::size_t i = 0; i < locks; ++i) {
+            const Time due = now_ + ttl_ / 3 * static_cast<int>(i) / static_cast<int>(locks);
+            clients_[i % clients_.size()].resting.emplace(due, due + 2 * ttl_ / 3);
+        }
+    }
+
+    void pass(Time time) {
+        for (const Time end = now_ + time; now_ < end; now_ += std::chrono::milliseconds{1}) {
+            for (Client& client : clients_) {
+                read_answers(client);
+                send_what_is_due(client);
+            }
+        }
+    }
+
+    [[nodiscard]] std::size_t kept() const {
+        std::size_t count = 0;
+        for (const Client& client : clients_) count += client.resting.size() + client.renewing.size();
+        return count;
+    }
+
+   private:
+    using TicketPtr = detail::Ref<detail::Ticket>;
+
+    /// Of TIME and the watch together.
+    static constexpr Time check_interval = std::chrono::milliseconds{500};
+
+    struct Request {
+        TicketPtr ticket;  ///< null for a check
+        Time sent;
+        Time answered;
+    };
+
+    struct Client {
+        detail::AdmissionWindow window{detail::BacklogShares{Options::defaults().backlog}};
+        detail::RoundTrip round_trip;
+        detail::Batches batches;
+        std::multimap<Time, Time> resting;  ///< when each lease is due, and when it ends
+        std::map<std::pair<Time, detail::Ticket*>, TicketPtr> renewing;  ///< by the end of the lease
+        std::deque<Request> in_flight;
+        Time checks_at{0};
+    };
+
+    [[nodiscard]] static detail::TimePoint point(Time time) { return {time, time}; }
+
+    [[nodiscard]] Time random_below(Time limit) { return limit * static_cast<int>(random_() % 1000) / 1000; }
+
+    void send(Client& client, TicketPtr ticket) {
+        free_at_ = std::max(free_at_, now_) + turn;
+        client.in_flight.push_back({std::move(ticket), now_, free_at_ + round_trip + random_below(jitter)});
+    }
+
+    void send_what_is_due(Client& client) {
+        for (; client.checks_at <= now_; client.checks_at += check_interval) send(client, nullptr);
+        while (!client.resting.empty() && client.resting.begin()->first <= now_) {
+            const Time ends = client.resting.extract(client.resting.begin()).mapped();
+            const auto ticket = detail::make_ref<detail::Ticket>(point(ends));
+            ticket->rank = ends.count();
+            ticket->needs = {ttl_, std::min<Time>(ttl_ / 10, std::chrono::seconds{1})};
+            client.renewing[{ends, ticket.get()}] = ticket;
+            client.window.wait(ticket);
+        }
+        while (!client.renewing.empty() && client.renewing.begin()->first.first <= now_)
+            end(client, client.renewing.begin()->second);
+        while (const TicketPtr ticket = client.window.next(point(now_))) send(client, ticket);
+    }
+
+    static void end(Client& client, TicketPtr ticket) {  // NOLINT(*-value-param): it may be the map's
+        client.renewing.erase({Time{ticket->rank}, ticket.get()});
+        ticket->decided = true;
+        if (ticket->has_room) client.window.leave(*ticket);
+    }
+
+    void read_answers(Client& client) {
+        for (; !client.in_flight.empty() && client.in_flight.front().answered <= now_;
+             client.in_flight.pop_front()) {
+            const auto& [ticket, sent, answered] = client.in_flight.front();
+            const Time took = now_ - sent;
+            const detail::Latency latency{
+                took, took > client.round_trip.best() * 3 / 2 + std::chrono::milliseconds{6},
+                client.batches.note(point(sent), point(now_)), client.round_trip.least()};
+            client.round_trip.note(point(sent), point(now_), !client.window.may_have_queue());
+            if (!ticket || ticket->decided) continue;
+            client.window.adapt(*ticket, latency, /*is_pressed=*/Time{ticket->rank} - sent < ttl_ / 2);
+            const Time was_due = Time{ticket->rank} - 2 * ttl_ / 3;
+            client.resting.emplace(std::max(was_due + ttl_ / 3, sent + ttl_ / 6), sent + ttl_);
+            end(client, ticket);
+        }
+    }
+
+    Time ttl_;
+    std::deque<Client> clients_;
+    Time now_{0};
+    Time free_at_{0};
+    std::minstd_rand random_{1};  // NOLINT(cert-msc*): each run must be the same
+};
+
+}  // namespace redlock::test

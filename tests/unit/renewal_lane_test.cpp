@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+// Tests that the lane of renewals narrows for a queue at the nodes, and not for distance (R53).
+#include <gtest/gtest.h>
+
+#include <chrono>
+#include <cstddef>
+
+#include "unit/lane_model.hpp"
+
+namespace redlock::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+// The ttl is 3 s, so a renewal has a patience of 300 ms.
+struct RenewalLane : testing::Test {
+    static constexpr auto ttl = 3s;
+    static constexpr std::size_t capacity = 900;
+
+    [[nodiscard]] static std::size_t kept_on_a_slow_node(std::size_t clients, std::size_t locks) {
+        LaneModel model{clients, ttl};
+        model.take(locks);
+        model.pass(1500ms);
+        model.turn = LaneModel::Time{ttl} / capacity;
+        model.pass(4 * ttl);
+        return model.kept();
+    }
+};
+
+TEST_F(RenewalLane, R53_a_fleet_of_any_size_keeps_its_locks_at_half_of_the_capacity) {
+    for (const std::size_t clients : {1U, 3U, 10U, 30U})
+        EXPECT_EQ(kept_on_a_slow_node(clients, capacity / 2), capacity / 2) << clients;
+}
+
+TEST_F(RenewalLane, R53_a_few_clients_keep_three_quarters_of_the_capacity_in_an_overload) {
+    for (const std::size_t clients : {1U, 3U})
+        EXPECT_GE(kept_on_a_slow_node(clients, capacity * 6 / 5), capacity * 3 / 4) << clients;
+}
+
+TEST_F(RenewalLane, R53_a_route_that_grew_under_a_light_load_carries_a_heavy_one) {
+    for (const auto round_trip : {120ms, 200ms}) {
+        LaneModel model{1, ttl};
+        model.take(12);
+        model.pass(1500ms);
+        model.round_trip = round_trip;
+        model.jitter = round_trip / 3;
+        model.pass(5s);
+        model.take(1000);
+        model.pass(3 * ttl);
+        EXPECT_EQ(model.kept(), 1012U) << round_trip.count();
+    }
+}
+
+TEST_F(RenewalLane, R53_a_route_may_grow_beyond_the_patience) {
+    for (const std::size_t locks : {40U, 300U}) {
+        LaneModel model{1, ttl};
+        model.take(locks);
+        model.pass(1500ms);
+        model.round_trip = 400ms;
+        model.jitter = 130ms;
+        model.pass(4 * ttl);
+        EXPECT_EQ(model.kept(), locks);
+    }
+}
+
+TEST_F(RenewalLane, R53_jitter_on_a_long_route_is_no_queue) {
+    LaneModel model{1, ttl, 100ms};
+    model.jitter = 100ms;
+    model.take(2000);
+    model.pass(3 * ttl);
+    EXPECT_EQ(model.kept(), 2000U);
+}
+
+}  // namespace
+}  // namespace redlock::test
