@@ -9,6 +9,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -109,11 +110,16 @@ class SimNode {
         ModelReply reply = redis_.execute(words, wall_us(), write_refusal);
         if (is_native_delete(words[0]) && reply.integer == 1) ++native_deletes_;
         if (const std::string_view fault = counters.finish(); counter_fault_.empty()) counter_fault_ = fault;
+        if (words.size() == 6 && words[0] == "SET" && words[4] == "PX" && words[5] == "1")
+            write_tests_.emplace(words[2]);
         if (on_answered && reply.kind != ModelReply::Kind::error) on_answered(words);
         return reply;
     }
     /// If set, it sees each request that has run without an error.
     std::function<void(ModelRedis::Words)> on_answered;
+
+    /// Returns true if the token was set for a millisecond, to see whether the node accepts keys again.
+    [[nodiscard]] bool is_write_test(const std::string& token) const { return write_tests_.contains(token); }
 
     /// Returns the first thing that a request did wrong to a counter, or nothing.
     [[nodiscard]] std::string_view counter_fault() const noexcept { return counter_fault_; }
@@ -275,6 +281,7 @@ class SimNode {
     std::size_t refusal_count_ = 0;
     std::size_t native_deletes_ = 0;
     std::string_view counter_fault_;
+    std::set<std::string> write_tests_;
     std::size_t native_refusals_ = 0;
 };
 

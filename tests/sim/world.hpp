@@ -257,6 +257,7 @@ class World {
     }
 
     void check_token(std::size_t n, const std::string& key, const std::string& token) {
+        if (network_.nodes()[n].is_write_test(token)) return;  // it is meant to expire
         std::optional<Excuse> excuse;
         for (const Client& client : clients_) {
             if (client.holds(token)) return;
