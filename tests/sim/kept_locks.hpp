@@ -89,8 +89,8 @@ class KeptLocks {
     void check_losses() {
         if (losses_ == 0) return;
         const std::size_t load = plan_.lock_count + most_granted_within(plan_.longest_round_trip());
-        const std::size_t allowed =
-            plan_.lock_count / 200 + load - std::min<std::size_t>(load, plan_.locks_served);
+        const std::size_t allowed = std::max<std::size_t>(
+            plan_.lock_count / 200, load - std::min<std::size_t>(load, plan_.locks_served));
         if (losses_ <= allowed) return;
         history_.report(Property::kept, std::to_string(losses_) + " of " + std::to_string(plan_.lock_count) +
                                             " renewed locks were lost, but the capacity allows only " +
