@@ -247,6 +247,19 @@ TEST_F(OpenRenewal, R53_a_short_lease_does_not_wait_for_the_answers_to_long_ones
     }
 }
 
+// Otherwise the leases that have caught up together would stay a burst.
+TEST_F(OpenRenewal, R53_a_renewal_that_has_waited_does_not_delay_the_next_one) {
+    for (int i = 0; i < 128; ++i) hold(std::to_string(i));
+    client.pass(200ms);
+    const auto last = hold("last");
+    for (const std::size_t node : {1U, 2U}) world[node]->round_trip = 900ms;
+    client.pass(3900ms);
+    ASSERT_LT(last->remaining(world.clock.point()), 6s) << "it was due after 3.3 s";
+    for (const std::size_t node : {1U, 2U}) world[node]->round_trip = 0ms;
+    client.pass(2900ms);
+    EXPECT_GT(last->remaining(world.clock.point()), 9s);
+}
+
 struct Route {
     int locks;
     std::chrono::milliseconds spread;  ///< between two grants

@@ -63,6 +63,35 @@ TEST_F(RenewalLane, R53_a_route_may_grow_beyond_the_patience) {
     }
 }
 
+TEST_F(RenewalLane, R53_a_route_may_grow_by_any_part_of_the_patience_before_the_node_slows_down) {
+    constexpr int locks = 3000;
+    for (const auto at_login : {25ms, 90ms}) {
+        for (auto growth = 60ms; growth <= 165ms; growth += 15ms) {
+            LaneModel model{1, ttl, at_login};
+            model.take(locks);
+            model.pass(1500ms);
+            model.round_trip += growth;
+            model.pass(ttl);
+            model.turn = LaneModel::Time{ttl} * 3 / 5 / locks;
+            model.pass(ttl);
+            EXPECT_EQ(model.kept(), std::size_t{locks}) << at_login.count() << " + " << growth.count();
+        }
+    }
+}
+
+TEST_F(RenewalLane, R53_a_route_may_grow_by_under_half_of_the_patience_while_the_node_is_slow) {
+    for (const auto round_trip : {80ms, 110ms, 140ms}) {
+        LaneModel model{1, ttl};
+        model.take(capacity / 2);
+        model.pass(1500ms);
+        model.turn = LaneModel::Time{ttl} / capacity;
+        model.pass(ttl);
+        model.round_trip = round_trip;
+        model.pass(4 * ttl);
+        EXPECT_EQ(model.kept(), capacity / 2) << round_trip.count();
+    }
+}
+
 TEST_F(RenewalLane, R53_jitter_on_a_long_route_is_no_queue) {
     LaneModel model{1, ttl, 100ms};
     model.jitter = 100ms;

@@ -83,10 +83,13 @@ TEST_F(RepairPace, R65_an_error_about_one_key_pauses_nothing_else) {
 TEST_F(RepairPace, R65_a_foreign_key_is_only_looked_at_until_its_owner_releases_it) {
     world.put(2, "name", "a dead holder", 5min);
     hold("name");
-    client.pass(4s);
+    client.pass(500ms);
+    const std::size_t restores = world.handed_to(2, "restore").size();
+    EXPECT_LE(restores, 8U) << "the pauses double from 1 ms to a round time";
+    client.pass(3500ms);
     EXPECT_EQ(world.get(2, "name"), "a dead holder");
     EXPECT_EQ(extensions(), 0U);
-    EXPECT_EQ(world.handed_to(2, "restore").size(), 2U);
+    EXPECT_EQ(world.handed_to(2, "restore").size(), restores);
     EXPECT_EQ(world.handed("probe").size(), 5U);
     world.erase(2, "name");
     client.pass(3s);
@@ -99,6 +102,19 @@ TEST_F(RepairPace, R65_a_foreign_key_is_replaced_as_soon_as_it_has_expired) {
     hold("name");
     client.pass(7100ms);
     EXPECT_EQ(world.get(2, "name"), world.get(0, "name"));
+}
+
+TEST_F(RepairPace, R65_the_attempts_of_farther_rivals_are_no_foreign_key) {
+    world.put(2, "name", "an attempt");
+    hold("name");
+    for (int attempt = 0; attempt < 100; ++attempt) {
+        world.put(2, "name", "attempt " + std::to_string(attempt));
+        client.pass(20ms);
+    }
+    world.erase(2, "name");
+    client.pass(50ms);
+    EXPECT_EQ(world.get(2, "name"), world.get(0, "name"));
+    EXPECT_EQ(extensions(), 0U);
 }
 
 }  // namespace

@@ -38,9 +38,9 @@ struct Fit {
 };
 
 /// A queue at the nodes calls for a narrow lane, and a route that has become longer for a wide one. Both
-/// first show as a *delay* beyond the best round trip. A wrong guess loses locks, so the gauge waits until a
-/// delay has built up to the patience. The nodes then count as *overloaded*, until the delay is gone or turns
-/// out to be distance. Driver only.
+/// first show as a *delay* beyond the best round trip. The lane tolerates a delay of half the patience,
+/// whatever its cause. A longer one is distance if it came in one step. If it builds up, the nodes count as
+/// *overloaded*, until the delay is gone or turns out to be distance. Driver only.
 class RenewalGauge {
    public:
     /// All renewals share one queue at the nodes, so the shortest lease limits it, for as long as it lasts.
@@ -59,7 +59,7 @@ class RenewalGauge {
         const bool is_delayed = delay > patience_ / 8;
 
         spell_ = is_delayed ? spell_.with(took, last) : Spell{};
-        const bool is_step = spell_.is_flat() && delay > patience_ / 2;
+        const bool is_step = spell_.is_flat() && delay > patience_ / (place.load < few ? 2 : 3);
         if (!peak_ && latency.has_queued && !is_step && forecast(place, last) * delay > patience_)
             peak_ = Peak{};
         if (!is_delayed && !others_wait) peak_.reset();
@@ -71,8 +71,9 @@ class RenewalGauge {
         }
         if (!peak_ || !latency.has_queued || !is_delayed)
             return {took < distance_ * 3 / 2 ? Fit::Cause::distance : Fit::Cause::unknown};
-        // The nodes have served this load in this time.
-        const std::chrono::duration<double> aim = took - delay + patience_ / 4;
+        // The nodes have served this load in this time. The aim must not be below a step: a route between the
+        // two would narrow the lane with each round trip.
+        const std::chrono::duration<double> aim = took - delay + patience_ / 2;
         return {Fit::Cause::queue, static_cast<double>(place.load) * (aim / took)};
     }
 

@@ -205,8 +205,8 @@ class AdmissionWindow {
     [[nodiscard]] State& of(Lane lane) noexcept { return lanes_[static_cast<std::size_t>(lane)]; }
 
     /// The width may fall to one, but renewals get no less than the asynchronous calls take. If a slow answer
-    /// has not queued, or leases are running short, only more at once can help. Returns false if the usual
-    /// rule applies.
+    /// has not queued, or leases are running short, only more at once can help. While renewals wait, slow
+    /// answers narrow the lane no faster than they widen it. Returns false if the usual rule applies.
     bool adapt_renewals(const Ticket& ticket, const Latency& latency, bool is_pressed) noexcept {
         State& lane = of(Lane::renewals);
         const auto load = static_cast<double>(ticket.load);
@@ -220,6 +220,8 @@ class AdmissionWindow {
             lane.widen(load, ticket);
         } else if (latency.is_slow && (!latency.has_queued || is_pressed || lane.width < lane.usual_width)) {
             if (lane.has_waiting()) lane.widen(load / 4, ticket);
+        } else if (latency.is_slow && lane.has_waiting()) {
+            lane.width = std::max(lane.width - load / 4, lane.usual_width);
         } else {
             return false;
         }

@@ -40,9 +40,12 @@ struct RestoreResult {
         }
     }
 
-    /// Returns true if the rival's key is not the one seen `before`, whose PTTL would have gone down.
-    [[nodiscard]] bool has_new_rival(const RestoreResult& before) const noexcept {
-        return !before.rival_ms || (rival_ms >= before.rival_ms && rival_ms >= 0);
+    /// Returns true if the rival's key is not the one seen `before` a pause, whose PTTL would have gone down
+    /// by that much. Half of it allows for rounding.
+    [[nodiscard]] bool has_new_rival(const RestoreResult& before,
+                                     std::chrono::nanoseconds pause) const noexcept {
+        return !before.rival_ms ||
+               (rival_ms >= 0 && rival_ms >= *before.rival_ms - pause / std::chrono::milliseconds{2});
     }
 
     std::int64_t counter = 0;              ///< the largest counter above the ceiling, or 0
@@ -117,24 +120,26 @@ class Repairer {
     }
 
     /// Repeats the restore while it is blocked. If a counter is too high, it raises the ceiling. A rival's
-    /// attempt ends within a round trip; a key that stays longer is an obstacle.
+    /// attempt ends within a round time; a key that stays longer is an obstacle.
     Task<> repair(LeasePtr lease) {
         lease->grant->repair.is_running = true;
         const ScopeExit on_end{[&] { end(*lease); }};
         const TimePoint began = scheduler_.now();
         TimePoint rival_since = began;
+        std::chrono::nanoseconds pause{0};
         for (RestoreResult before = known_counter(*lease);;) {
             const RoundPtr round = co_await repair_once(lease, before, began);
             if (!round) co_return;
             const RestoreResult found{round->ballots};
-            const bool has_new_rival = found.has_new_rival(std::exchange(before, found));
+            const bool has_new_rival = found.has_new_rival(std::exchange(before, found), pause);
             if (found.counter != 0) continue;
             if (!found.rival_ms) co_return;
             if (has_new_rival) rival_since = scheduler_.now();
             const std::chrono::nanoseconds waited = scheduler_.now() - rival_since;
-            if (!has_new_rival && waited > scheduler_.deadlines().longest_round_trip())
+            if (waited > scheduler_.deadlines().round_time())
                 co_return pace_.note_foreign_keys(*lease, round->ballots);
-            co_await scheduler_.sleep_until(scheduler_.now() + pause_after(waited), nullptr);
+            pause = pause_after(waited);
+            co_await scheduler_.sleep_until(scheduler_.now() + pause, nullptr);
         }
     }
 
