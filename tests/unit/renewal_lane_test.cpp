@@ -79,16 +79,18 @@ TEST_F(RenewalLane, R53_a_route_may_grow_by_any_part_of_the_patience_before_the_
     }
 }
 
-TEST_F(RenewalLane, R53_a_route_may_grow_by_under_half_of_the_patience_while_the_node_is_slow) {
-    for (const auto round_trip : {80ms, 110ms, 140ms}) {
-        LaneModel model{1, ttl};
-        model.take(capacity / 2);
-        model.pass(1500ms);
-        model.turn = LaneModel::Time{ttl} / capacity;
-        model.pass(ttl);
-        model.round_trip = round_trip;
-        model.pass(4 * ttl);
-        EXPECT_EQ(model.kept(), capacity / 2) << round_trip.count();
+TEST_F(RenewalLane, R53_a_route_may_grow_while_the_node_is_slow) {
+    for (const std::size_t clients : {1U, 3U}) {
+        for (auto round_trip = 70ms; round_trip <= 230ms; round_trip += 10ms) {
+            LaneModel model{clients, ttl};
+            model.take(capacity / 2);
+            model.pass(1500ms);
+            model.turn = LaneModel::Time{ttl} / capacity;
+            model.pass(ttl);
+            model.round_trip = round_trip;
+            model.pass(3 * ttl);
+            EXPECT_EQ(model.kept(), capacity / 2) << clients << " clients, " << round_trip.count() << " ms";
+        }
     }
 }
 

@@ -117,5 +117,17 @@ TEST_F(RepairPace, R65_the_attempts_of_farther_rivals_are_no_foreign_key) {
     EXPECT_EQ(extensions(), 0U);
 }
 
+TEST_F(RepairPace, R65_the_pauses_do_not_grow_while_the_key_keeps_changing) {
+    world.put(2, "name", "an attempt");
+    hold("name");
+    for (int attempt = 0; attempt < 60; ++attempt) {
+        world.put(2, "name", "attempt " + std::to_string(attempt));
+        client.pass(150ms);  // longer than a round time
+    }
+    world.erase(2, "name");
+    client.pass(400ms);
+    EXPECT_EQ(world.get(2, "name"), world.get(0, "name"));
+}
+
 }  // namespace
 }  // namespace redlock::test

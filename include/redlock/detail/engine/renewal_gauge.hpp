@@ -35,6 +35,7 @@ struct Fit {
 
     Cause cause = Cause::unknown;
     double width = 0;
+    double widest = 0;  ///< with a queue, the width at which renewals would just stay within their patience
 };
 
 /// A queue at the nodes calls for a narrow lane, and a route that has become longer for a wide one. Both
@@ -59,7 +60,7 @@ class RenewalGauge {
         const bool is_delayed = delay > patience_ / 8;
 
         spell_ = is_delayed ? spell_.with(took, last) : Spell{};
-        const bool is_step = spell_.is_flat() && delay > patience_ / (place.load < few ? 2 : 3);
+        const bool is_step = spell_.is_flat() && delay > patience_ / 2;
         if (!peak_ && latency.has_queued && !is_step && forecast(place, last) * delay > patience_)
             peak_ = Peak{};
         if (!is_delayed && !others_wait) peak_.reset();
@@ -71,10 +72,13 @@ class RenewalGauge {
         }
         if (!peak_ || !latency.has_queued || !is_delayed)
             return {took < distance_ * 3 / 2 ? Fit::Cause::distance : Fit::Cause::unknown};
-        // The nodes have served this load in this time. The aim must not be below a step: a route between the
-        // two would narrow the lane with each round trip.
-        const std::chrono::duration<double> aim = took - delay + patience_ / 2;
-        return {Fit::Cause::queue, static_cast<double>(place.load) * (aim / took)};
+        const auto width_for = [&](std::chrono::duration<double> aim) {
+            // The nodes have served this load in this time.
+            return static_cast<double>(place.load) * ((took - delay + aim) / took);
+        };
+        // The aim must not be below a step: a route between the two would narrow the lane with each round
+        // trip.
+        return {Fit::Cause::queue, width_for(patience_ / 2), width_for(patience_ * 7 / 8)};
     }
 
     /// Returns the longest time of the last few renewals.

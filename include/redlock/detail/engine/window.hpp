@@ -214,7 +214,11 @@ class AdmissionWindow {
             gauge_.on_answer(latency, ticket.place, {lane.admitted, lane.load}, lane.has_waiting());
         if (fit.cause == Fit::Cause::queue) {
             const double least = std::clamp(static_cast<double>(of(Lane::calls).load), 1.0, lane.usual_width);
-            lane.width = std::max(least, fit.width);
+            // A route that grows during an overload can pass for the queue. So the lane also gets what would
+            // serve the waiting renewals in half a ttl.
+            const double needed = static_cast<double>(lane.waiting.size()) * load * 2 *
+                                  (std::chrono::duration<double>{latency.took} / ticket.needs.ttl);
+            lane.width = std::max({least, fit.width, std::min(needed, fit.widest)});
         } else if (fit.cause == Fit::Cause::distance) {
             lane.width = std::max(lane.width, fit.width);
             lane.widen(load, ticket);

@@ -129,11 +129,14 @@ class RepairPace {
         return nullptr;
     }
 
-    /// Records a foreign key on `resource` or, without one, an error about the keys. If one rival's key
-    /// follows another, the pauses keep growing.
+    /// Records a foreign key on `resource` or, without one, an error about the keys. What the looks have
+    /// found out stays.
     void add_obstacle(const Lease& lease, std::size_t i, std::optional<std::size_t> resource) {
         Obstacle added{i, scheduler_.nodes()[i].data_epoch.suspicions(), resource};
-        if (const Obstacle* const known = obstacle_of(lease, i)) added.looks = known->looks;
+        if (const Obstacle* const known = obstacle_of(lease, i)) {
+            added.looks = known->looks;
+            added.holder = known->holder;
+        }
         if (resource) added.look_at = scheduler_.now() + repair_pause(lease, added.looks);
         drop_if(lease.grant->repair.obstacles, [i](const Obstacle& each) { return each.node == i; });
         lease.grant->repair.obstacles.push_back(added);
@@ -214,11 +217,13 @@ class RepairPace {
         const LockSpec& spec = lease->current_spec();
         const bool reads = spec.has_readers() && spec.modes[*obstacle->resource] == '1';
         const std::optional<std::int64_t> holder = seen.holder();
-        obstacle->may_be_gone = seen.vote == Vote::granted || (reads && holder == held_by_readers) ||
-                                (holder && obstacle->holder && holder != obstacle->holder);
+        const bool has_changed = holder && obstacle->holder && holder != obstacle->holder;
+        obstacle->may_be_gone =
+            seen.vote == Vote::granted || (reads && holder == held_by_readers) || has_changed;
         if (holder) obstacle->holder = holder;
-        std::chrono::nanoseconds pause = repair_pause(*lease, ++obstacle->looks);
+        obstacle->looks = has_changed ? 0 : obstacle->looks + 1;
         if (obstacle->may_be_gone) return repairer_.start(lease);
+        std::chrono::nanoseconds pause = repair_pause(*lease, obstacle->looks);
         if (holder && seen.values[1] >= 0 && seen.values[1] < pause / millisecond)  // it expires sooner
             pause = std::max(repair_pause(*lease, 0), (seen.values[1] + 1) * millisecond);
         obstacle->look_at = scheduler_.now() + pause;
