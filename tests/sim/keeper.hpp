@@ -13,6 +13,7 @@
 #include "sim/kept_locks.hpp"
 #include "sim/lock_specs.hpp"
 #include "sim/plan.hpp"
+#include "sim/quiet_repairs.hpp"
 #include "sim/random.hpp"
 
 namespace redlock::sim {
@@ -20,7 +21,8 @@ namespace redlock::sim {
 template <class Client>
 class Keeper {
    public:
-    Keeper(Client& client, KeptLocks& kept) : client_{client}, plan_{client.plan_}, kept_{kept} {}
+    Keeper(Client& client, KeptLocks& kept, QuietRepairs& quiet_repairs)
+        : client_{client}, plan_{client.plan_}, kept_{kept}, quiet_repairs_{quiet_repairs} {}
 
     void start() {
         for (std::uint32_t w = 0; w < plan_.worker_count[client_.index_]; ++w)
@@ -107,7 +109,9 @@ class Keeper {
             if (next != 0 && kept_.are_calls_too_slow()) continue;
             // A node that misses a share() leaves a bare quorum, as one that misses an acquire does.
             if (next == 1 && kept_.has_time_to_spread() && kept_.has_quorum_for_share()) {
+                quiet_repairs_.on_share(lease);
                 const bool is_shared = co_await client_.share(lease);
+                REDLOCK_MARK("share_fails", !is_shared);
                 if (!is_shared) kept_.on_failed_share(*lease);
                 continue;
             }
@@ -148,6 +152,7 @@ class Keeper {
     Client& client_;
     const Plan& plan_;
     KeptLocks& kept_;
+    QuietRepairs& quiet_repairs_;
 };
 
 }  // namespace redlock::sim

@@ -8,6 +8,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "sim/history.hpp"
@@ -19,19 +20,19 @@ namespace redlock::sim {
 
 /// Counts the requests that name a holder's token, apart from its renewals and the watch. A renewal asks for
 /// the whole ttl, and does not come right after another. Only those locks count that every node has when the
-/// trouble starts, and that are held unchanged until it ends, because the others may need repairs elsewhere.
+/// trouble starts, and that are held without a share() until it ends. The others cause requests of their own.
 class QuietRepairs {
    public:
     QuietRepairs(const Plan& plan, const Instant& now, History& history, std::vector<SimNode>& nodes)
         : plan_{plan}, now_{now}, history_{history}, nodes_{nodes}, ttl_{std::to_string(plan.ttl.count())} {}
 
     /// Call it just before the node becomes full or blocked.
-    void begin(std::uint32_t closed_node, const std::vector<SimLeasePtr>& leases) {
-        locks_.clear();
-        for (const SimLeasePtr& lease : leases) locks_.push_back({lease, &lease->current_spec()});
+    void begin(std::uint32_t closed_node, std::vector<SimLeasePtr> leases) {
+        locks_ = std::move(leases);
         for (SimNode& node : nodes_) {
             const Lifetimes there = lifetimes_in(node.redis().store(), {}, 0);
-            std::erase_if(locks_, [&](const Lock& lock) { return !there.contains(lock.token()); });
+            std::erase_if(locks_,
+                          [&](const SimLeasePtr& lock) { return !there.contains(lock->grant->token.str()); });
         }
         counts_.assign(nodes_.size(), {});
         for (std::size_t n = 0; n < nodes_.size(); ++n) {
@@ -40,17 +41,19 @@ class QuietRepairs {
         }
     }
 
+    /// Call it before a share(), which sends requests even if it fails.
+    void on_share(const SimLeasePtr& lease) { std::erase(locks_, lease); }
+
     /// Call it just before the node takes keys again.
     void end() {
-        std::erase_if(locks_, [](const Lock& lock) {
-            return lock.lease->state() != detail::LeaseState::held ||
-                   &lock.lease->current_spec() != lock.spec;
-        });
+        std::erase_if(locks_,
+                      [](const SimLeasePtr& lock) { return lock->state() != detail::LeaseState::held; });
         for (std::size_t n = 0; n < nodes_.size(); ++n) {
             nodes_[n].on_answered = nullptr;
             std::size_t extra = 0;
-            for (const Lock& lock : locks_) {  // joined readers share a token
-                if (const auto taken = counts_[n].extract(lock.token())) extra += taken.mapped().extra;
+            for (const SimLeasePtr& lock : locks_) {  // joined readers share a token
+                if (const auto taken = counts_[n].extract(lock->grant->token.str()))
+                    extra += taken.mapped().extra;
             }
             // A healthy node that lacks the script may miss a renewal, and then needs a repair of its own.
             if (extra <= locks_.size() || !plan_.loads_scripts) continue;
@@ -62,12 +65,6 @@ class QuietRepairs {
     }
 
    private:
-    struct Lock {
-        SimLeasePtr lease;
-        const detail::LockSpec* spec;  ///< a share() replaces it
-
-        [[nodiscard]] std::string token() const { return lease->grant->token.str(); }
-    };
     struct Count {
         Instant next_renewal{0};  ///< the earliest
         std::size_t extra = 0;
@@ -89,7 +86,7 @@ class QuietRepairs {
     History& history_;
     std::vector<SimNode>& nodes_;
     std::string ttl_;
-    std::vector<Lock> locks_;
+    std::vector<SimLeasePtr> locks_;
     std::vector<std::map<std::string, Count>> counts_;  ///< by node and token
 };
 

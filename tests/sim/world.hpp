@@ -111,7 +111,7 @@ class World {
         plan_faults();
         for (Client& client : clients_) {
             plan_.family == Family::large ? large_keepers_.emplace_back(client, kept_).start()
-                                          : keepers_.emplace_back(client, kept_).start();
+                                          : keepers_.emplace_back(client, kept_, quiet_repairs_).start();
         }
         for (std::uint32_t c = 0; c < clients_.size(); ++c) step(c);
         for (const Plan::Outage& outage : plan_.outages) {
