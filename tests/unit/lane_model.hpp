@@ -40,6 +40,16 @@ class LaneModel {
         }
     }
 
+    /// The requests that are on their way to the node meet half of the growth, on their way back.
+    void lengthen_route(Time growth) {
+        for (Client& client : clients_) {
+            for (Request& request : client.in_flight) {
+                if (request.answered - round_trip / 2 > now_) request.answered += growth / 2;
+            }
+        }
+        round_trip += growth;
+    }
+
     void pass(Time time) {
         for (const Time end = now_ + time; now_ < end; now_ += std::chrono::milliseconds{1}) {
             for (Client& client : clients_) {

@@ -70,11 +70,24 @@ TEST_F(RenewalLane, R53_a_route_may_grow_by_any_part_of_the_patience_before_the_
             LaneModel model{1, ttl, at_login};
             model.take(locks);
             model.pass(1500ms);
-            model.round_trip += growth;
+            model.lengthen_route(growth);
             model.pass(ttl);
             model.turn = LaneModel::Time{ttl} * 3 / 5 / locks;
             model.pass(ttl);
             EXPECT_EQ(model.kept(), std::size_t{locks}) << at_login.count() << " + " << growth.count();
+        }
+    }
+}
+
+TEST_F(RenewalLane, R53_the_first_half_of_a_step_is_no_overload) {
+    for (const auto at_login : {15ms, 60ms}) {
+        for (auto growth = 200ms; growth <= 320ms; growth += 20ms) {
+            LaneModel model{1, ttl, at_login};
+            model.take(2500);
+            model.pass(1500ms);
+            model.lengthen_route(growth);
+            model.pass(2 * ttl);
+            EXPECT_EQ(model.kept(), 2500U) << at_login.count() << " + " << growth.count();
         }
     }
 }

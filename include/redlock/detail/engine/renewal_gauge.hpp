@@ -59,6 +59,10 @@ class RenewalGauge {
         const std::chrono::nanoseconds delay = took - std::max(latency.least, distance_) * 5 / 4;
         const bool is_delayed = delay > patience_ / 8;
 
+        if (spell_.is_first_half_of(took)) {
+            spell_ = {};
+            peak_.reset();  // that half may have passed for a queue
+        }
         spell_ = is_delayed ? spell_.with(took, last) : Spell{};
         const bool is_step = spell_.is_flat() && delay > patience_ / 2;
         if (!peak_ && latency.has_queued && !is_step && forecast(place, last) * delay > patience_)
@@ -96,12 +100,14 @@ class RenewalGauge {
         std::chrono::nanoseconds most{0};
 
         [[nodiscard]] Spell with(std::chrono::nanoseconds took, Place last) const noexcept {
-            // The requests that were under way during the step have met half of it.
-            const bool is_second_half = is_flat() && took > most * 3 / 2 && took <= most * 17 / 8;
-            if (began == 0 || is_second_half) return {last.number, took, took};
+            if (began == 0) return {last.number, took, took};
             return {began, std::min(least, took), std::max(most, took)};
         }
         [[nodiscard]] bool is_flat() const noexcept { return most <= least * 3 / 2; }
+        /// The requests that are under way during a step meet half of it.
+        [[nodiscard]] bool is_first_half_of(std::chrono::nanoseconds took) const noexcept {
+            return is_flat() && took > most * 3 / 2 && took <= most * 17 / 8;
+        }
     };
 
     /// The largest load and the longest time since the answers last became twice as fast.
