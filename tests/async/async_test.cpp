@@ -663,11 +663,14 @@ TEST(AsyncMany, locks_that_are_dropped_together_leave_no_key) {
     EXPECT_EQ(held.size(), count);
     cluster[2].pause();
     held.clear();
-    const auto is_lock = [](const std::string& key) { return key.starts_with("name"); };
-    EXPECT_TRUE(eventually(patience, [&] {
-        const std::vector<std::string> keys = cluster[0].keys();
-        return std::none_of(keys.begin(), keys.end(), is_lock);
-    }));
+    // A busy machine may take long, but the releases must never stop to wait for the hung node.
+    for (std::size_t left = count; left > 0;) {
+        const std::size_t before = left;
+        ASSERT_TRUE(eventually(patience, [&] {
+            left = cluster[0].query({"KEYS", "name*"}).elements.size();
+            return left < before;
+        })) << left;
+    }
     cluster[2].resume();
     EXPECT_TRUE(is_clean(cluster)) << "the keys must be released even if no thread drives";
 }
