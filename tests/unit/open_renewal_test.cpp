@@ -25,7 +25,10 @@ struct OpenRenewal : testing::Test {
     }
 
     HandDriven::LeasePtr hold(const std::string& name, std::chrono::milliseconds ttl = 10s) {
-        auto held = client.lock(name, {.ttl = ttl});
+        return renew(client.lock(name, {.ttl = ttl}), ttl);
+    }
+
+    HandDriven::LeasePtr renew(HandDriven::LeasePtr held, std::chrono::milliseconds ttl) {
         held->renewal = {ttl, held->acquired_at + 1h};
         client.keep(held);
         return held;
@@ -249,14 +252,19 @@ TEST_F(OpenRenewal, R53_a_short_lease_does_not_wait_for_the_answers_to_long_ones
 
 // Otherwise the leases that have caught up together would stay a burst.
 TEST_F(OpenRenewal, R53_a_renewal_that_has_waited_does_not_delay_the_next_one) {
-    for (int i = 0; i < 128; ++i) hold(std::to_string(i));
+    std::vector<std::string> whole_lane(128);
+    for (std::size_t i = 0; i < whole_lane.size(); ++i) whole_lane[i] = std::to_string(i);
+    const auto wide = client.start_lock_all(whole_lane, {.ttl = 10s});
     client.pass(200ms);
+    renew(wide->task.take().value(), 10s);
     const auto last = hold("last");
     for (const std::size_t node : {1U, 2U}) world[node]->round_trip = 900ms;
     client.pass(3900ms);
     ASSERT_LT(last->remaining(world.clock.point()), 6s) << "it was due after 3.3 s";
     for (const std::size_t node : {1U, 2U}) world[node]->round_trip = 0ms;
-    client.pass(2900ms);
+    client.pass(500ms);
+    ASSERT_GT(last->remaining(world.clock.point()), 9200ms) << "it was sent only after the wide one's answer";
+    client.pass(2400ms);
     EXPECT_GT(last->remaining(world.clock.point()), 9s);
 }
 
