@@ -23,6 +23,7 @@ class LaneModel {
     Time turn = std::chrono::microseconds{10};  ///< the node's time for each request
     Time round_trip;
     Time jitter{0};
+    std::size_t resources = 1;  ///< of each lock
 
     LaneModel(std::size_t clients, Time ttl, Time trip_at_login = std::chrono::microseconds{100})
         : round_trip{trip_at_login}, ttl_{ttl}, clients_(clients) {
@@ -38,6 +39,12 @@ class LaneModel {
             const Time due = now_ + ttl_ / 3 * static_cast<int>(i) / static_cast<int>(locks);
             clients_[i % clients_.size()].resting.emplace(due, due + 2 * ttl_ / 3);
         }
+    }
+
+    /// The first client's threads take more locks, with blocking calls. Those bypass the window.
+    void take_in_threads(std::size_t threads, std::size_t locks) {
+        clients_[0].idle_threads = threads;
+        clients_[0].wanted = locks;
     }
 
     /// The requests that are on their way to the node meet half of the growth, on their way back.
@@ -72,7 +79,8 @@ class LaneModel {
     static constexpr Time check_interval = std::chrono::milliseconds{500};
 
     struct Request {
-        TicketPtr ticket;  ///< null for a check
+        TicketPtr ticket;  ///< only for a renewal
+        std::size_t load = 0;
         Time sent;
         Time answered;
     };
@@ -84,31 +92,58 @@ class LaneModel {
         std::multimap<Time, Time> resting;  ///< when each lease is due, and when it ends
         std::map<std::pair<Time, detail::Ticket*>, TicketPtr> renewing;  ///< by the end of the lease
         std::deque<Request> in_flight;
+        std::size_t load = 0;  ///< of `in_flight`
         Time checks_at{0};
+        std::size_t idle_threads = 0;
+        std::size_t wanted = 0;
+        std::deque<Request> attempts;
     };
+
+    [[nodiscard]] Time patience() const { return std::min<Time>(ttl_ / 10, std::chrono::seconds{1}); }
 
     [[nodiscard]] static detail::TimePoint point(Time time) { return {time, time}; }
 
     [[nodiscard]] Time random_below(Time limit) { return limit * static_cast<int>(random_() % 1000) / 1000; }
 
-    void send(Client& client, TicketPtr ticket) {
-        free_at_ = std::max(free_at_, now_) + turn;
-        client.in_flight.push_back({std::move(ticket), now_, free_at_ + round_trip + random_below(jitter)});
+    const Request& send(Client& client, std::size_t load, TicketPtr ticket = nullptr) {
+        free_at_ = std::max(free_at_, now_) + turn * static_cast<int>(load);
+        client.load += load;
+        const Time answered = free_at_ + round_trip + random_below(jitter);
+        return client.in_flight.emplace_back(Request{std::move(ticket), load, now_, answered});
+    }
+
+    /// An attempt that times out is released and repeated.
+    void run_threads(Client& client) {
+        for (; !client.attempts.empty(); client.attempts.pop_front(), ++client.idle_threads) {
+            const Request& attempt = client.attempts.front();
+            if (attempt.answered <= now_) {
+                client.resting.emplace(attempt.sent + ttl_ / 3, attempt.sent + ttl_);
+            } else if (attempt.sent + patience() <= now_) {
+                send(client, resources / 2);
+                ++client.wanted;
+            } else {
+                break;
+            }
+        }
+        for (; client.idle_threads > 0 && client.wanted > 0; --client.idle_threads, --client.wanted)
+            client.attempts.push_back(send(client, resources));
     }
 
     void send_what_is_due(Client& client) {
-        for (; client.checks_at <= now_; client.checks_at += check_interval) send(client, nullptr);
+        run_threads(client);
+        for (; client.checks_at <= now_; client.checks_at += check_interval) send(client, 1);
         while (!client.resting.empty() && client.resting.begin()->first <= now_) {
             const Time ends = client.resting.extract(client.resting.begin()).mapped();
             const auto ticket = detail::make_ref<detail::Ticket>(point(ends));
             ticket->rank = ends.count();
-            ticket->needs = {ttl_, std::min<Time>(ttl_ / 10, std::chrono::seconds{1})};
+            ticket->load = resources;
+            ticket->needs = {ttl_, patience()};
             client.renewing[{ends, ticket.get()}] = ticket;
             client.window.wait(ticket);
         }
         while (!client.renewing.empty() && client.renewing.begin()->first.first <= now_)
             end(client, client.renewing.begin()->second);
-        while (const TicketPtr ticket = client.window.next(point(now_))) send(client, ticket);
+        while (const TicketPtr ticket = client.window.next(point(now_))) send(client, resources, ticket);
     }
 
     static void end(Client& client, TicketPtr ticket) {  // NOLINT(*-value-param): it may be the map's
@@ -120,11 +155,13 @@ class LaneModel {
     void read_answers(Client& client) {
         for (; !client.in_flight.empty() && client.in_flight.front().answered <= now_;
              client.in_flight.pop_front()) {
-            const auto& [ticket, sent, answered] = client.in_flight.front();
+            const auto& [ticket, load, sent, answered] = client.in_flight.front();
             const Time took = now_ - sent;
             const detail::Latency latency{
                 took, took > client.round_trip.best() * 3 / 2 + std::chrono::milliseconds{6},
-                client.batches.note(point(sent), point(now_)), client.round_trip.least()};
+                client.batches.note(point(sent), point(now_)), client.round_trip.least(),
+                static_cast<double>(client.load) / static_cast<double>(std::max<std::size_t>(load, 1))};
+            client.load -= load;
             client.round_trip.note(point(sent), point(now_), !client.window.may_have_queue());
             if (!ticket || ticket->decided) continue;
             client.window.adapt(*ticket, latency, /*is_pressed=*/Time{ticket->rank} - sent < ttl_ / 2);

@@ -4,6 +4,8 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
+#include <random>
 
 #include "unit/lane_model.hpp"
 
@@ -103,6 +105,56 @@ TEST_F(RenewalLane, R53_a_route_may_grow_while_the_node_is_slow) {
             model.round_trip = round_trip;
             model.pass(3 * ttl);
             EXPECT_EQ(model.kept(), capacity / 2) << clients << " clients, " << round_trip.count() << " ms";
+        }
+    }
+}
+
+// A lane that widens here makes the calls time out, and their retries then take the node from the renewals.
+TEST_F(RenewalLane, R53_the_queue_of_blocking_calls_is_no_distance) {
+    for (auto per_lock = 12ms; per_lock <= 24ms; per_lock += 2ms) {
+        LaneModel model{1, ttl};
+        model.resources = 1000;
+        model.turn = LaneModel::Time{per_lock} / 1000;
+        model.take_in_threads(8, 100);
+        model.pass(3 * ttl);
+        EXPECT_EQ(model.kept(), 100U) << per_lock.count();
+    }
+    for (const std::size_t threads : {160U, 180U, 200U}) {
+        LaneModel model{1, ttl};
+        model.take(300);
+        model.pass(1500ms);
+        model.turn = 1ms;
+        model.take_in_threads(threads, 1200);
+        model.pass(3 * ttl);
+        EXPECT_EQ(model.kept(), 1500U) << threads;
+    }
+}
+
+// The calls raise the best round trip, so the renewals behind them do not count as slow.
+TEST_F(RenewalLane, R53_the_queue_of_blocking_calls_is_no_distance_on_a_node_whose_speed_varies) {
+    for (std::uint32_t seed = 1; seed <= 200; ++seed) {
+        std::mt19937 random{seed};
+        LaneModel model{1, 5s};
+        model.resources = 1024;
+        model.take_in_threads(8, 100);
+        for (int i = 0; i < 30; ++i) {
+            model.turn = LaneModel::Time{28ms} / 1024 * static_cast<int>(65 + random() % 71) / 100;
+            model.pass(300ms);
+        }
+        EXPECT_EQ(model.kept(), 100U) << seed;
+    }
+}
+
+TEST_F(RenewalLane, R53_a_route_may_grow_while_blocking_calls_are_most_of_the_load) {
+    for (auto growth = 160ms; growth <= 280ms; growth += 20ms) {
+        for (const std::size_t locks : {100U, 2000U}) {
+            LaneModel model{1, ttl};
+            model.take(locks);
+            model.pass(1500ms);
+            model.lengthen_route(growth);
+            model.take_in_threads(256, 1000);
+            model.pass(3 * ttl);
+            EXPECT_EQ(model.kept(), locks + 1000) << growth.count();
         }
     }
 }

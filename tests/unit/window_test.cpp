@@ -70,6 +70,20 @@ TEST_F(WindowOfWork, R53_repairs_start_slowly_and_take_no_room_from_calls) {
     EXPECT_EQ(admit(), 512U + 128U);
 }
 
+TEST(WindowAndNodes, R53_a_round_counts_the_blocking_calls_that_its_node_has_not_answered) {
+    World world{3};
+    HandDriven client{world};
+    std::vector<HandDriven::StartedPtr<Result<HandDriven::LeasePtr>>> calls(5);
+    for (std::size_t i = 0; i < calls.size(); ++i)
+        calls[i] = client.start_lock(std::to_string(i), {.ttl = 2s});
+    client.pass(10ms);
+    for (std::size_t i = 0; i < calls.size(); ++i) {
+        const auto latency = calls[i]->task.take().value()->grant->summary->latency;
+        EXPECT_NEAR(latency.value_or(detail::Latency{}).in_flight, static_cast<double>(calls.size() - i),
+                    0.5);
+    }
+}
+
 // The hung node keeps its connection and its short round trip.
 TEST(WindowAndNodes, R53_widens_if_a_far_node_takes_the_place_of_a_near_one) {
     World world{3};

@@ -25,11 +25,19 @@ struct Place {
     std::size_t load = 1;      ///< the lane's, with this task
 };
 
+/// How the lane of renewals stands when an answer arrives.
+struct LaneNow {
+    Place last;
+    bool has_waiting = false;
+    bool leads = true;  ///< it has at least half of the client's load at the node
+};
+
 /// Why a renewal took its time, and which width would suit that.
 struct Fit {
     enum class Cause : std::uint8_t {
         unknown,
         distance,  ///< the lane has had `width` in flight without a queue
+        calls,     ///< the delay may be the queue of the client's other requests
         queue,     ///< `width` keeps the nodes busy, and more would only wait there
     };
 
@@ -51,8 +59,9 @@ class RenewalGauge {
         patience_ends_ = lease_ends;
     }
 
-    /// Takes the answer to a renewal that was admitted at `place`. `last` is where the lane stands now.
-    [[nodiscard]] Fit on_answer(const Latency& latency, Place place, Place last, bool others_wait) noexcept {
+    /// Takes the answer to a renewal that was admitted at `place`.
+    [[nodiscard]] Fit on_answer(const Latency& latency, Place place, const LaneNow& lane) noexcept {
+        const Place last = lane.last;
         const std::chrono::nanoseconds took = latency.took;
         answer_time_ = std::max(took, answer_time_ * 7 / 8);
         distance_ = std::min(distance_, took);
@@ -67,15 +76,19 @@ class RenewalGauge {
         const bool is_step = spell_.is_flat() && delay > patience_ / 2;
         if (!peak_ && latency.has_queued && !is_step && forecast(place, last) * delay > patience_)
             peak_ = Peak{};
-        if (!is_delayed && !others_wait) peak_.reset();
+        if (!is_delayed && !lane.has_waiting) peak_.reset();
 
-        if (peak_ ? peak_->shows_distance(took, place, last) : is_step && place.number > spell_.began) {
+        // The queue of the client's own calls looks like distance: it is steady, whatever the lane does.
+        if (lane.leads &&
+            (peak_ ? peak_->shows_distance(took, place, last) : is_step && place.number > spell_.began)) {
             distance_ = took;
             const std::size_t width = std::exchange(peak_, std::nullopt).value_or(Peak{}).load;
             return {Fit::Cause::distance, static_cast<double>(width)};
         }
-        if (!peak_ || !latency.has_queued || !is_delayed)
+        if (!peak_ || !latency.has_queued || !is_delayed) {
+            if (is_delayed && !lane.leads) return {Fit::Cause::calls};
             return {took < distance_ * 3 / 2 ? Fit::Cause::distance : Fit::Cause::unknown};
+        }
         const auto width_for = [&](std::chrono::duration<double> aim) {
             // The nodes have served this load in this time.
             return static_cast<double>(place.load) * ((took - delay + aim) / took);

@@ -210,8 +210,10 @@ class AdmissionWindow {
     bool adapt_renewals(const Ticket& ticket, const Latency& latency, bool is_pressed) noexcept {
         State& lane = of(Lane::renewals);
         const auto load = static_cast<double>(ticket.load);
+        const bool leads = 2 * static_cast<double>(lane.load) >= latency.in_flight * load;
         const Fit fit =
-            gauge_.on_answer(latency, ticket.place, {lane.admitted, lane.load}, lane.has_waiting());
+            gauge_.on_answer(latency, ticket.place, {{lane.admitted, lane.load}, lane.has_waiting(), leads});
+        const bool is_slow = latency.is_slow || fit.cause == Fit::Cause::calls;
         if (fit.cause == Fit::Cause::queue) {
             const double least = std::clamp(static_cast<double>(of(Lane::calls).load), 1.0, lane.usual_width);
             // A route that grows during an overload can pass for the queue. So the lane also gets what would
@@ -222,9 +224,9 @@ class AdmissionWindow {
         } else if (fit.cause == Fit::Cause::distance) {
             lane.width = std::max(lane.width, fit.width);
             lane.widen(load, ticket);
-        } else if (latency.is_slow && (!latency.has_queued || is_pressed || lane.width < lane.usual_width)) {
+        } else if (is_slow && (!latency.has_queued || is_pressed || lane.width < lane.usual_width)) {
             if (lane.has_waiting()) lane.widen(load / 4, ticket);
-        } else if (latency.is_slow && lane.has_waiting()) {
+        } else if (is_slow && lane.has_waiting()) {
             lane.width = std::max(lane.width - load / 4, lane.usual_width);
         } else {
             return false;

@@ -26,6 +26,7 @@ struct Latency {
     /// once.
     bool has_queued = false;
     std::chrono::nanoseconds least{0};  ///< that node's best round trip since the login
+    double in_flight = 1;  ///< all of this client's requests at that node, in units of this one's size
 };
 
 /// The part of a round that is kept after its end.

@@ -330,7 +330,10 @@ class Nodes final : private NodeOwner {
         const std::chrono::nanoseconds took = awake_at_ - round.asked_at;
         const std::chrono::nanoseconds slack = std::chrono::nanoseconds{context_.options().node_timeout} / 8;
         const RoundTrip& trip = nodes_[i].round_trip;
-        return Latency{took, took > trip.best() * 3 / 2 + slack, has_queued, trip.least()};
+        const Load behind = nodes_[i].in_flight.others() + nodes_[i].in_flight.releases();
+        const double in_flight =
+            1 + static_cast<double>(behind.bytes) / static_cast<double>(round.command.bytes().size());
+        return Latency{took, took > trip.best() * 3 / 2 + slack, has_queued, trip.least(), in_flight};
     }
 
     void update_deadline(Round& round) {
