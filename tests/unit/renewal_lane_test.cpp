@@ -27,6 +27,23 @@ struct RenewalLane : testing::Test {
         model.pass(4 * ttl);
         return model.kept();
     }
+
+    /// Makes 200 runs like the cell near-widest of bench/renewal.sh. The node's speed varies by a third.
+    [[nodiscard]] static std::size_t runs_that_lose_wide_locks(LaneModel::Time per_lock) {
+        std::size_t runs = 0;
+        for (std::uint32_t seed = 1; seed <= 200; ++seed) {
+            std::mt19937 random{seed};
+            LaneModel model{1, 5s};
+            model.resources = 1024;
+            model.take_in_threads(8, 100);
+            for (int i = 0; i < 40; ++i) {
+                model.turn = per_lock / 1024 * static_cast<int>(65 + random() % 71) / 100;
+                model.pass(300ms);
+            }
+            if (model.kept() < 100) ++runs;
+        }
+        return runs;
+    }
 };
 
 TEST_F(RenewalLane, R53_a_fleet_of_any_size_keeps_its_locks_at_half_of_the_capacity) {
@@ -132,17 +149,12 @@ TEST_F(RenewalLane, R53_the_queue_of_blocking_calls_is_no_distance) {
 
 // The calls raise the best round trip, so the renewals behind them do not count as slow.
 TEST_F(RenewalLane, R53_the_queue_of_blocking_calls_is_no_distance_on_a_node_whose_speed_varies) {
-    for (std::uint32_t seed = 1; seed <= 200; ++seed) {
-        std::mt19937 random{seed};
-        LaneModel model{1, 5s};
-        model.resources = 1024;
-        model.take_in_threads(8, 100);
-        for (int i = 0; i < 30; ++i) {
-            model.turn = LaneModel::Time{28ms} / 1024 * static_cast<int>(65 + random() % 71) / 100;
-            model.pass(300ms);
-        }
-        EXPECT_EQ(model.kept(), 100U) << seed;
-    }
+    EXPECT_EQ(runs_that_lose_wide_locks(28ms), 0U);
+}
+
+// The locks need three quarters of the capacity. A slow spell of the node may be too much for any client.
+TEST_F(RenewalLane, R53_blocking_calls_rarely_cost_a_lock_near_the_capacity) {
+    EXPECT_LE(runs_that_lose_wide_locks(38ms), 10U);
 }
 
 TEST_F(RenewalLane, R53_a_route_may_grow_while_blocking_calls_are_most_of_the_load) {

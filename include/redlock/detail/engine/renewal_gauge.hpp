@@ -43,7 +43,7 @@ struct Fit {
 
     Cause cause = Cause::unknown;
     double width = 0;
-    double widest = 0;  ///< with a queue, the width at which renewals would just stay within their patience
+    double widest = 0;  ///< with a queue, the width at which the client's requests would not yet time out
 };
 
 /// A queue at the nodes calls for a narrow lane, and a route that has become longer for a wide one. Both
@@ -95,7 +95,8 @@ class RenewalGauge {
         };
         // The aim must not be below a step: a route between the two would narrow the lane with each round
         // trip.
-        return {Fit::Cause::queue, width_for(patience_ / 2), width_for(patience_ * 7 / 8)};
+        const double width = width_for(patience_ / 2);
+        return {Fit::Cause::queue, width, lane.leads ? width_for(patience_ * 7 / 8) : width};
     }
 
     /// Returns the longest time of the last few renewals.

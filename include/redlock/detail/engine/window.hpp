@@ -168,7 +168,7 @@ class AdmissionWindow {
         /// only if no other waits, or if the nodes get faster.
         void bring_next_to_front(TimePoint now, std::chrono::nanoseconds answer_time) {
             const auto is_too_late = [&](const Entry& entry) {
-                const auto needed = answer_time * 5 / 4 + entry.ticket->needs.patience / 8;
+                const auto needed = answer_time + entry.ticket->needs.patience / 8;
                 return entry.ticket->lane == Lane::renewals && entry.rank < (now.reading(0) + needed).count();
             };
             while (!too_late.empty() && !is_too_late(too_late.back())) push(pop_too_late());
