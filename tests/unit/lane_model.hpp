@@ -47,6 +47,12 @@ class LaneModel {
         clients_[0].wanted = locks;
     }
 
+    /// The same, but the threads drop each lock at once, and never stop.
+    void call_in_threads(std::size_t threads) {
+        take_in_threads(threads, threads);
+        clients_[0].drops_locks = true;
+    }
+
     /// The requests that are on their way to the node meet half of the growth, on their way back.
     void lengthen_route(Time growth) {
         for (Client& client : clients_) {
@@ -96,6 +102,7 @@ class LaneModel {
         Time checks_at{0};
         std::size_t idle_threads = 0;
         std::size_t wanted = 0;
+        bool drops_locks = false;
         std::deque<Request> attempts;
     };
 
@@ -116,7 +123,9 @@ class LaneModel {
     void run_threads(Client& client) {
         for (; !client.attempts.empty(); client.attempts.pop_front(), ++client.idle_threads) {
             const Request& attempt = client.attempts.front();
-            if (attempt.answered <= now_) {
+            if (attempt.answered <= now_ && client.drops_locks) {
+                ++client.wanted;
+            } else if (attempt.answered <= now_) {
                 client.resting.emplace(attempt.sent + ttl_ / 3, attempt.sent + ttl_);
             } else if (attempt.sent + patience() <= now_) {
                 send(client, resources / 2);

@@ -43,7 +43,7 @@ struct Fit {
 
     Cause cause = Cause::unknown;
     double width = 0;
-    double widest = 0;  ///< with a queue, the width at which the client's requests would not yet time out
+    double widest = 0;  ///< with a queue, the width at which renewals would just stay within their patience
 };
 
 /// A queue at the nodes calls for a narrow lane, and a route that has become longer for a wide one. Both
@@ -78,15 +78,17 @@ class RenewalGauge {
             peak_ = Peak{};
         if (!is_delayed && !lane.has_waiting) peak_.reset();
 
-        // The queue of the client's own calls looks like distance: it is steady, whatever the lane does.
-        if (lane.leads &&
-            (peak_ ? peak_->shows_distance(took, place, last) : is_step && place.number > spell_.began)) {
+        // The queue of the client's own calls is as steady as distance, and a wider lane would make them time
+        // out.
+        const bool may_be_calls = !lane.leads && took <= patience_;
+        if (peak_ ? peak_->shows_distance(took, place, last)
+                  : is_step && place.number > spell_.began && !may_be_calls) {
             distance_ = took;
             const std::size_t width = std::exchange(peak_, std::nullopt).value_or(Peak{}).load;
             return {Fit::Cause::distance, static_cast<double>(width)};
         }
         if (!peak_ || !latency.has_queued || !is_delayed) {
-            if (is_delayed && !lane.leads) return {Fit::Cause::calls};
+            if (is_delayed && may_be_calls) return {Fit::Cause::calls};
             return {took < distance_ * 3 / 2 ? Fit::Cause::distance : Fit::Cause::unknown};
         }
         const auto width_for = [&](std::chrono::duration<double> aim) {
@@ -95,8 +97,7 @@ class RenewalGauge {
         };
         // The aim must not be below a step: a route between the two would narrow the lane with each round
         // trip.
-        const double width = width_for(patience_ / 2);
-        return {Fit::Cause::queue, width, lane.leads ? width_for(patience_ * 7 / 8) : width};
+        return {Fit::Cause::queue, width_for(patience_ / 2), width_for(patience_ * 7 / 8)};
     }
 
     /// Returns the longest time of the last few renewals.
