@@ -83,13 +83,10 @@ TEST_F(RepairPace, R65_an_error_about_one_key_pauses_nothing_else) {
 TEST_F(RepairPace, R65_a_foreign_key_is_only_looked_at_until_its_owner_releases_it) {
     world.put(2, "name", "a dead holder", 5min);
     hold("name");
-    client.pass(500ms);
-    const std::size_t restores = world.handed_to(2, "restore").size();
-    EXPECT_LE(restores, 8U) << "the pauses double from 1 ms to a round time";
-    client.pass(3500ms);
+    client.pass(4s);
     EXPECT_EQ(world.get(2, "name"), "a dead holder");
     EXPECT_EQ(extensions(), 0U);
-    EXPECT_EQ(world.handed_to(2, "restore").size(), restores);
+    EXPECT_EQ(world.handed_to(2, "restore").size(), 2U);
     EXPECT_EQ(world.handed("probe").size(), 5U);
     world.erase(2, "name");
     client.pass(3s);
@@ -115,6 +112,18 @@ TEST_F(RepairPace, R65_the_attempts_of_farther_rivals_are_no_foreign_key) {
     client.pass(50ms);
     EXPECT_EQ(world.get(2, "name"), world.get(0, "name"));
     EXPECT_EQ(extensions(), 0U);
+}
+
+TEST_F(RepairPace, R65_restores_follow_each_other_closely_once_the_key_has_changed) {
+    world.put(2, "name", "an attempt");
+    hold("name");
+    for (int attempt = 0; attempt < 100; ++attempt) {
+        world.put(2, "name", "attempt " + std::to_string(attempt));
+        client.pass(5ms);
+    }
+    world.erase(2, "name");
+    client.pass(10ms);
+    EXPECT_EQ(world.get(2, "name"), world.get(0, "name"));
 }
 
 TEST_F(RepairPace, R65_the_pauses_do_not_grow_while_the_key_keeps_changing) {

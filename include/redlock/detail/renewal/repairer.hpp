@@ -120,7 +120,8 @@ class Repairer {
     }
 
     /// Repeats the restore while it is blocked. If a counter is too high, it raises the ceiling. A rival's
-    /// attempt ends within a round time; a key that stays longer is an obstacle.
+    /// attempt ends within a round time; a key that stays longer is an obstacle. The first key may be one of
+    /// thousands that a dead holder has left, so the pauses are short only once it has changed.
     Task<> repair(LeasePtr lease) {
         lease->grant->repair.is_running = true;
         const ScopeExit on_end{[&] { end(*lease); }};
@@ -136,9 +137,9 @@ class Repairer {
             if (!found.rival_ms) co_return;
             if (has_new_rival) rival_since = scheduler_.now();
             const std::chrono::nanoseconds waited = scheduler_.now() - rival_since;
-            if (waited > scheduler_.deadlines().round_time())
-                co_return pace_.note_foreign_keys(*lease, round->ballots);
-            pause = pause_after(waited);
+            const std::chrono::nanoseconds round_time = scheduler_.deadlines().round_time();
+            if (waited > round_time) co_return pace_.note_foreign_keys(*lease, round->ballots);
+            pause = pause_after(pause.count() == 0 ? round_time : waited);
             co_await scheduler_.sleep_until(scheduler_.now() + pause, nullptr);
         }
     }
