@@ -278,7 +278,8 @@ void World::arrive(Event event) {
     }
     if (!reply) reply = execute(event.node, event.request);
     if (event.connection != node.connection) return;
-    schedule(clock.now() + node.round_trip / 2,
+    node.busy_until = std::max(node.busy_until, clock.now()) + node.work_time;
+    schedule(node.busy_until + node.round_trip / 2,
              Event{Event::Kind::reply, event.node, event.connection, {}, *std::move(reply)});
 }
 

@@ -102,6 +102,7 @@ class World {
     struct Node {
         Nanoseconds round_trip{200us};
         Nanoseconds connect_time{0};
+        Nanoseconds work_time{0};  // for each request; the next one waits meanwhile
         detail::NodeInfo info{};
         // Overrides the node's reply, unless it returns nullopt.
         std::function<std::optional<ModelReply>(const Request&)> says{};
@@ -119,6 +120,7 @@ class World {
         std::string why = "connection refused";
         detail::Cause cause = detail::Cause::other;
         ManualClock::time_point retry_at{};
+        ManualClock::time_point busy_until{};
         bool is_connected = false;
         bool is_connecting = false;
         bool is_broken = false;  // cut, but the client does not know yet

@@ -176,6 +176,18 @@ class Nodes final : private NodeOwner {
         return !has_quorum([&](const Node& node) { return !node.in_flight.has_waited(time, read_until_); });
     }
 
+    /// Returns true if a quorum needs nodes that are `time` behind with their answers. Unlike a hung node,
+    /// such a node has answered an earlier request within that time.
+    [[nodiscard]] bool are_behind(std::chrono::nanoseconds time) const {
+        const auto is_prompt = [&](const Node& node) {
+            return node.is_up && !node.in_flight.has_waited(time, read_until_);
+        };
+        const auto is_working = [&](const Node& node) {
+            return is_prompt(node) || (node.is_up && read_until_ - node.batches.last_answer() < time);
+        };
+        return !has_quorum(is_prompt) && has_quorum(is_working);
+    }
+
     /// Picks the node that all contenders for `resource` ask first, by a hash of resource and server. Tries
     /// to connect to each node that is not in `avoid`, and considers those that answer and may vote.
     [[nodiscard]] std::optional<std::size_t> pick_arbiter(std::string_view resource,

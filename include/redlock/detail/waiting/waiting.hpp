@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <utility>
 
@@ -124,9 +125,11 @@ class Waiting {
         co_return std::nullopt;
     }
 
-    /// Waits behind the rivals that have a head start (R74), and then leaves a gap if one is due (R40).
+    /// Waits behind the rivals that have a head start (R74), leaves a gap if one is due (R40), and lets the
+    /// nodes catch up (R77).
     Task<Step> let_others_go_first(Wait& wait) {
         Waiter& waiter = wait.waiter;
+        std::uint32_t delays = wait.failures.attempts();
         for (Found found = Found::free;;) {
             // The attempt must follow a release that was just submitted.
             const Verdict verdict = co_await engine_.next_turn(waiter.call);
@@ -142,6 +145,9 @@ class Waiting {
                 found = co_await yield_to_rivals(wait, given);
             } else if (const auto gap = queues_.take_gap(waiter); gap.count() > 0) {
                 co_await leave_gap(wait, gap);
+            } else if (would_only_queue(wait)) {
+                if (wait.failures.is_over(waiter.budget().last_start())) co_return *wait.failures.failure();
+                co_await engine_.sleep_until(after_another_delay(wait, ++delays), waiter.call);
             } else {
                 co_return std::nullopt;
             }
@@ -179,6 +185,26 @@ class Waiting {
             if (queue.fairness.is_overloaded()) longest = std::max(longest, tuning::timer_lateness);
         });
         co_await engine_.sleep_until(engine_.now() + std::min(gap, longest), wait.waiter.call);
+    }
+
+    /// If the nodes are a whole patience behind, a retry would time out too, and put them further behind.
+    [[nodiscard]] bool would_only_queue(const Wait& wait) const {
+        const std::optional<Failure>& last = wait.failures.failure();
+        if (!last || *last != errc::unreachable || engine_.is_ending()) return false;
+        return engine_.nodes().are_behind(
+            engine_.deadlines().limit({.ttl = wait.waiter.how.ttl, .uses_long_timeout = true}));
+    }
+
+    [[nodiscard]] TimePoint after_another_delay(const Wait& wait, std::uint32_t delays) const {
+        const TimeBudget& budget = wait.waiter.budget();
+        const TimePoint planned = engine_.now() + draw_delay(delays, budget);
+        return *first_of(first_of(planned, budget.last_start()), wait.failures.unreachable_at());
+    }
+
+    [[nodiscard]] std::chrono::nanoseconds draw_delay(std::uint32_t attempts,
+                                                      const TimeBudget& budget) const {
+        return delay_after(attempts, engine_.options().retry, budget.attempt_estimate,
+                           engine_.context().random_fraction());
     }
 
     Task<Step> attempt(Wait& wait) {
@@ -282,7 +308,7 @@ class Waiting {
             co_await decide;
             if (decided) delay = std::clamp(*decided, std::chrono::milliseconds{0}, max_duration);
         } else {
-            delay = delay_after(made, retry, budget.attempt_estimate, engine_.context().random_fraction());
+            delay = draw_delay(made, budget);
         }
         if (!delay || has_passed(budget.last_start(), engine_.now())) co_return failure;
         const TimePoint planned = first_of(engine_.now() + *delay, budget.last_start());
