@@ -32,12 +32,13 @@ class KeptLocks {
 
     /// A node in quarantine cannot vote on a share(). So holders do not share during the next fault.
     [[nodiscard]] bool has_quorum_for_share() const {
-        for (std::size_t i = 1; plan_.options.restart_quarantine && i < plan_.outages.size(); ++i) {
-            const Plan::Outage& outage = plan_.outages[i];
-            const bool is_early = outage.start < plan_.outages[i - 1].end + plan_.ttl;
-            if (is_early && now_ >= outage.start && now_ <= outage.end) return false;
-        }
-        return true;
+        return std::ranges::none_of(plan_.outages, [&](const Plan::Outage& outage) {
+            const auto is_earlier_quarantine = [&](const Fault& fault) {
+                return fault.at < outage.start && is_in_quarantine_after(fault);
+            };
+            return now_ >= outage.start && now_ <= outage.end &&
+                   std::ranges::any_of(plan_.faults, is_earlier_quarantine);
+        });
     }
 
     /// Returns true if a call that begins or ends now may meet slow disks, which outlast its patience.

@@ -126,6 +126,20 @@ TEST_F(RepairPace, R65_restores_follow_each_other_closely_once_the_key_has_chang
     EXPECT_EQ(world.get(2, "name"), world.get(0, "name"));
 }
 
+TEST_F(RepairPace, R65_a_far_node_does_not_lengthen_the_first_pause) {
+    world[2]->round_trip = 70ms;
+    world.cut(2);
+    static_cast<void>(client.lock("logs in again", {}));
+    client.pass(1s);
+    world.put(2, "name", "an attempt");
+    hold("name");
+    for (int step = 0; step < 2000 && world.handed_to(2, "restore").empty(); ++step) client.pass(1ms);
+    client.pass(70ms);
+    world.erase(2, "name");
+    client.pass(150ms);
+    EXPECT_EQ(world.get(2, "name"), world.get(0, "name"));
+}
+
 TEST_F(RepairPace, R65_the_pauses_do_not_grow_while_the_key_keeps_changing) {
     world.put(2, "name", "an attempt");
     hold("name");

@@ -4,6 +4,8 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -13,8 +15,10 @@ namespace redlock::test {
 namespace {
 
 // With a ttl of 5 s, an attempt has a patience of 500 ms.
-struct RetryBacklog : testing::Test {
+struct Backlogged {
     using Call = HandDriven::StartedPtr<Result<HandDriven::LeasePtr>>;
+
+    explicit Backlogged(const Options& options = plain_options()) : client{world, options} {}
 
     void set_work_time(Nanoseconds time) {
         for (std::size_t node = 0; node < world.size(); ++node) world[node]->work_time = time;
@@ -34,10 +38,16 @@ struct RetryBacklog : testing::Test {
                                 [](const Handed& each) { return each.request[1] == "name"; });
     }
 
+    [[nodiscard]] static std::size_t count_granted(const std::vector<Call>& calls) {
+        return detail::count_if(calls, [](const Call& call) { return call->is_done && call->task.take(); });
+    }
+
     World world{3};
+    HandDriven client;
     std::vector<Call> others;
-    HandDriven client{world};
 };
+
+struct RetryBacklog : testing::Test, Backlogged {};
 
 TEST_F(RetryBacklog, R77_retries_do_not_prolong_an_overload) {
     std::vector<HandDriven::LeasePtr> held;
@@ -52,7 +62,7 @@ TEST_F(RetryBacklog, R77_retries_do_not_prolong_an_overload) {
     client.pass(100ms);
     set_work_time(25ms);
     client.pass(15s);
-    EXPECT_EQ(detail::count_if(others, [](const Call& call) { return call->task.take().has_value(); }), 12U);
+    EXPECT_EQ(count_granted(others), 12U);
     EXPECT_EQ(
         detail::count_if(held, [&](const auto& each) { return each->is_valid_at(world.clock.point()); }),
         20U);
@@ -70,14 +80,48 @@ TEST_F(RetryBacklog, R77_the_retry_follows_once_a_quorum_has_caught_up) {
     EXPECT_EQ(attempts(), 2U);
 }
 
-TEST_F(RetryBacklog, R77_one_node_behind_is_enough_if_another_is_down) {
+TEST_F(RetryBacklog, R77_a_retry_finds_a_node_that_is_back) {
     world.refuse(2);
-    put_behind(1, 3s);
-    const Call call = client.start_lock("name", {.ttl = 5s, .wait = 10s});
-    client.pass(2900ms);
-    EXPECT_EQ(attempts(), 1U);
-    client.pass(700ms);
-    EXPECT_TRUE(call->is_done);
+    client.pass(10ms);
+    put_behind(1, 10s);
+    const Call call = client.start_lock("name", {.ttl = 5s, .wait = 8s});
+    client.pass(2s);
+    world.resume(2);
+    client.pass(1200ms);
+    ASSERT_TRUE(call->is_done);
+    EXPECT_TRUE(call->task.take());
+}
+
+// Only an attempt that arrives late in an fsync is answered in time. Older requests are overdue by then.
+TEST_F(RetryBacklog, R77_slow_disks_hold_no_retry_back) {
+    for (std::size_t node = 0; node < world.size(); ++node) world[node]->fsync = 80ms;
+    std::vector<Call> calls;
+    for (int step = 0; step < 1000; ++step) {
+        others.push_back(client.start_lock("other " + std::to_string(step), {.wait = 1s}));
+        if (step >= 50 && calls.size() < 8)
+            calls.push_back(client.start_lock(std::to_string(step), {.ttl = 1s, .wait = 9s}));
+        client.pass(10ms);
+    }
+    client.pass(1s);
+    EXPECT_EQ(count_granted(calls), 8U);
+}
+
+TEST_F(RetryBacklog, R77_max_attempts_and_decide_get_each_retry) {
+    Options counts = plain_options();
+    counts.retry.max_attempts = 3;
+    Options decides = plain_options();
+    decides.retry.decide = [](std::uint32_t attempts, const Failure& /*last*/) {
+        return attempts < 3 ? std::optional{10ms} : std::nullopt;
+    };
+    for (const Options& options : {counts, decides}) {
+        Backlogged slow{options};
+        slow.put_behind(1, 10s);
+        slow.put_behind(2, 10s);
+        const Call call = slow.client.start_lock("name", {.ttl = 5s, .wait = 5s});
+        slow.client.pass(1s);
+        EXPECT_TRUE(call->is_done);
+        EXPECT_EQ(slow.attempts(), 3U);
+    }
 }
 
 TEST_F(RetryBacklog, R77_hung_nodes_hold_no_retry_back) {

@@ -279,7 +279,9 @@ void World::arrive(Event event) {
     if (!reply) reply = execute(event.node, event.request);
     if (event.connection != node.connection) return;
     node.busy_until = std::max(node.busy_until, clock.now()) + node.work_time;
-    schedule(node.busy_until + node.round_trip / 2,
+    ManualClock::time_point done = node.busy_until;
+    if (node.fsync > 0ns) done += 2 * node.fsync - done.time_since_epoch() % node.fsync;
+    schedule(done + node.round_trip / 2,
              Event{Event::Kind::reply, event.node, event.connection, {}, *std::move(reply)});
 }
 

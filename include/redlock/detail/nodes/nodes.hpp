@@ -176,16 +176,13 @@ class Nodes final : private NodeOwner {
         return !has_quorum([&](const Node& node) { return !node.in_flight.has_waited(time, read_until_); });
     }
 
-    /// Returns true if a quorum needs nodes that are `time` behind with their answers. Unlike a hung node,
-    /// such a node has answered an earlier request within that time.
+    /// Returns true if so many nodes have had a request in their queue for `time` that the others are no
+    /// quorum. A node that hangs, is far away, or answers all at once after a slow fsync has no such queue.
     [[nodiscard]] bool are_behind(std::chrono::nanoseconds time) const {
-        const auto is_prompt = [&](const Node& node) {
-            return node.is_up && !node.in_flight.has_waited(time, read_until_);
-        };
-        const auto is_working = [&](const Node& node) {
-            return is_prompt(node) || (node.is_up && read_until_ - node.batches.last_answer() < time);
-        };
-        return !has_quorum(is_prompt) && has_quorum(is_working);
+        return !has_quorum([&](const Node& node) {
+            return !node.in_flight.has_waited(time, read_until_) ||
+                   !node.batches.are_two_since(read_until_ + (node.round_trip.least() - time));
+        });
     }
 
     /// Picks the node that all contenders for `resource` ask first, by a hash of resource and server. Tries

@@ -61,7 +61,10 @@ class Batches {
         return latest_[2].reading(0) > asked.reading(0);
     }
 
-    [[nodiscard]] TimePoint last_answer() const noexcept { return latest_[0]; }
+    [[nodiscard]] bool are_two_since(TimePoint time) const noexcept {
+        return latest_[1].reading(0) > time.reading(0);
+    }
+
     [[nodiscard]] std::chrono::nanoseconds last_wait() const noexcept { return last_wait_; }
 
    private:

@@ -121,13 +121,15 @@ class Repairer {
 
     /// Repeats the restore while it is blocked. If a counter is too high, it raises the ceiling. A rival's
     /// attempt ends within a round time; a key that stays longer is an obstacle. The first key may be one of
-    /// thousands that a dead holder has left, so the pauses are short only once it has changed.
+    /// thousands that a dead holder has left, so the first pause is long unless a look has seen a change.
     Task<> repair(LeasePtr lease) {
         lease->grant->repair.is_running = true;
         const ScopeExit on_end{[&] { end(*lease); }};
         const TimePoint began = scheduler_.now();
         TimePoint rival_since = began;
         std::chrono::nanoseconds pause{0};
+        bool is_first =
+            !any_of(lease->grant->repair.obstacles, [](const Obstacle& each) { return each.may_be_gone; });
         for (RestoreResult before = known_counter(*lease);;) {
             const RoundPtr round = co_await repair_once(lease, before, began);
             if (!round) co_return;
@@ -137,9 +139,9 @@ class Repairer {
             if (!found.rival_ms) co_return;
             if (has_new_rival) rival_since = scheduler_.now();
             const std::chrono::nanoseconds waited = scheduler_.now() - rival_since;
-            const std::chrono::nanoseconds round_time = scheduler_.deadlines().round_time();
-            if (waited > round_time) co_return pace_.note_foreign_keys(*lease, round->ballots);
-            pause = pause_after(pause.count() == 0 ? round_time : waited);
+            if (waited > scheduler_.deadlines().round_time())
+                co_return pace_.note_foreign_keys(*lease, round->ballots);
+            pause = std::exchange(is_first, false) ? repair_pause(*lease, 0) : pause_after(waited);
             co_await scheduler_.sleep_until(scheduler_.now() + pause, nullptr);
         }
     }

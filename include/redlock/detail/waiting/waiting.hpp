@@ -187,10 +187,12 @@ class Waiting {
         co_await engine_.sleep_until(engine_.now() + std::min(gap, longest), wait.waiter.call);
     }
 
-    /// If the nodes are a whole patience behind, a retry would time out too, and put them further behind.
+    /// If the nodes are a whole patience behind, a retry would time out too, and put them further behind. If
+    /// the user counts the attempts or chooses the delays, each retry is sent.
     [[nodiscard]] bool would_only_queue(const Wait& wait) const {
         const std::optional<Failure>& last = wait.failures.failure();
         if (!last || *last != errc::unreachable || engine_.is_ending()) return false;
+        if (engine_.options().retry.decide || engine_.options().retry.max_attempts != 0) return false;
         return engine_.nodes().are_behind(
             engine_.deadlines().limit({.ttl = wait.waiter.how.ttl, .uses_long_timeout = true}));
     }
