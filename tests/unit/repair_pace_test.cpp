@@ -127,7 +127,7 @@ TEST_F(RepairPace, R65_restores_follow_each_other_closely_once_the_key_has_chang
 }
 
 TEST_F(RepairPace, R65_a_far_node_does_not_lengthen_the_first_pause) {
-    world[2]->round_trip = 70ms;
+    world[2]->round_trip = world[2]->info.round_trip = 70ms;
     world.cut(2);
     static_cast<void>(client.lock("logs in again", {}));
     client.pass(1s);
