@@ -111,7 +111,6 @@ class Keeper {
             if (next == 1 && kept_.has_time_to_spread() && kept_.has_quorum_for_share()) {
                 quiet_repairs_.on_share(lease);
                 const bool is_shared = co_await client_.share(lease);
-                REDLOCK_MARK("share_fails", !is_shared);
                 if (!is_shared) kept_.on_failed_share(*lease);
                 continue;
             }

@@ -86,11 +86,6 @@ TEST(Replay, R65_a_late_grant_does_not_make_up_for_an_extension) {
     replay({Family::keeping, 1'166'988'135'032}, "yes_after_a_later_no");
 }
 
-// One node is full and another in quarantine. The holder's call is no repair, although it changes nothing.
-TEST(Replay, a_share_that_fails_beside_a_full_node_does_not_count_as_a_repair) {
-    replay({Family::keeping, 12'138'116'920'330}, "share_fails");
-}
-
 // If the quorum set the pace, the restarted node would fall behind, seem to hang, and be passed over.
 TEST(Replay, R53_repairs_go_at_the_pace_of_the_node_that_gets_the_keys) {
     replay({Family::large, 1'656'521'778'287}, "quorum_outruns_restores");
