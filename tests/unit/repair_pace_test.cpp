@@ -126,6 +126,21 @@ TEST_F(RepairPace, R65_restores_follow_each_other_closely_once_the_key_has_chang
     EXPECT_EQ(world.get(2, "name"), world.get(0, "name"));
 }
 
+// A new lock may be on a bare quorum until then.
+TEST_F(RepairPace, R65_a_fresh_attempt_with_our_ttl_costs_no_long_pause) {
+    world[2]->says = [&](const Request& request) -> std::optional<ModelReply> {
+        if (world.handed_to(2, "restore").size() > 1) {
+            world.erase(2, "name");
+        } else if (kind_of(request) == "acquire" || kind_of(request) == "restore") {
+            world.put(2, "name", "an attempt", 10min);
+        }
+        return std::nullopt;
+    };
+    hold("name");
+    client.pass(55ms);  // the repair begins after 50 ms
+    EXPECT_EQ(world.get(2, "name"), world.get(0, "name"));
+}
+
 TEST_F(RepairPace, R65_a_far_node_does_not_lengthen_the_first_pause) {
     world[2]->round_trip = world[2]->info.round_trip = 70ms;
     world.cut(2);

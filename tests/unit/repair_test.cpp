@@ -181,7 +181,6 @@ TEST_F(Repair, R12_the_restore_is_repeated_while_attempts_of_rivals_come_and_go)
         return std::nullopt;
     };
     ASSERT_TRUE(extend());
-    client.pass(100ms);  // the first pause
     EXPECT_EQ(world.get(2, "name"), lease->grant->token.str());
 }
 

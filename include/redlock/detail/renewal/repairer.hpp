@@ -120,16 +120,13 @@ class Repairer {
     }
 
     /// Repeats the restore while it is blocked. If a counter is too high, it raises the ceiling. A rival's
-    /// attempt ends within a round time; a key that stays longer is an obstacle. The first key may be one of
-    /// thousands that a dead holder has left, so the first pause is long unless a look has seen a change.
+    /// attempt ends within a round time; a key that stays longer is an obstacle.
     Task<> repair(LeasePtr lease) {
         lease->grant->repair.is_running = true;
         const ScopeExit on_end{[&] { end(*lease); }};
         const TimePoint began = scheduler_.now();
         TimePoint rival_since = began;
         std::chrono::nanoseconds pause{0};
-        bool is_first =
-            !any_of(lease->grant->repair.obstacles, [](const Obstacle& each) { return each.may_be_gone; });
         for (RestoreResult before = known_counter(*lease);;) {
             const RoundPtr round = co_await repair_once(lease, before, began);
             if (!round) co_return;
@@ -141,7 +138,8 @@ class Repairer {
             const std::chrono::nanoseconds waited = scheduler_.now() - rival_since;
             if (waited > scheduler_.deadlines().round_time())
                 co_return pace_.note_foreign_keys(*lease, round->ballots);
-            pause = std::exchange(is_first, false) ? repair_pause(*lease, 0) : pause_after(waited);
+            pause = std::max(pause_after(waited),
+                             pause.count() == 0 ? first_pause(*lease, *found.rival_ms) : shortest_pause);
             co_await scheduler_.sleep_until(scheduler_.now() + pause, nullptr);
         }
     }
@@ -230,6 +228,14 @@ class Repairer {
         const auto margin = std::chrono::ceil<std::chrono::microseconds>(
             shortest_pause + 2 * std::min(elapsed, scheduler_.deadlines().round_time()));
         return largest < room_for_raises - margin.count() ? largest + margin.count() : 0;
+    }
+
+    /// Rivals mostly use our ttl, so the PTTL suggests the key's age. An old key may be one of thousands that
+    /// a dead holder has left, and short pauses would be wasted on it.
+    [[nodiscard]] std::chrono::nanoseconds first_pause(const Lease& lease, std::int64_t rival_ms) const {
+        const std::chrono::milliseconds left{std::clamp<std::int64_t>(rival_ms, 0, longest_ttl.count())};
+        const std::chrono::nanoseconds age = std::chrono::abs(lease.grant->summary->ttl - left);
+        return std::min({age, scheduler_.deadlines().round_time(), repair_pause(lease, 0)});
     }
 
     /// The pause is random, so that the retries do not stay in step with a rival that polls.
