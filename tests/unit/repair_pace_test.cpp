@@ -121,6 +121,7 @@ TEST_F(RepairPace, R65_restores_follow_each_other_closely_once_the_key_has_chang
         world.put(2, "name", "attempt " + std::to_string(attempt));
         client.pass(5ms);
     }
+    EXPECT_GT(world.handed_to(2, "restore").size(), 40U) << "a round time between them would give 10";
     world.erase(2, "name");
     client.pass(10ms);
     EXPECT_EQ(world.get(2, "name"), world.get(0, "name"));
