@@ -106,6 +106,22 @@ TEST_F(RetryBacklog, R77_slow_disks_hold_no_retry_back) {
     EXPECT_EQ(count_granted(calls), 8U);
 }
 
+TEST_F(RetryBacklog, R77_distance_holds_no_retry_back) {
+    for (std::size_t node = 0; node < world.size(); ++node) {
+        world[node]->round_trip = world[node]->info.round_trip = 800ms;
+        world.cut(node);
+    }
+    Call call;
+    for (int step = 0; step < 100; ++step) {
+        others.push_back(client.start_lock("other " + std::to_string(step), {.wait = 1s}));
+        if (step == 30) call = client.start_lock("name", {.ttl = 5s, .wait = 3s});
+        client.pass(50ms);
+    }
+    client.pass(2s);
+    EXPECT_TRUE(call->is_done);
+    EXPECT_GT(attempts(), 2U);
+}
+
 TEST_F(RetryBacklog, R77_max_attempts_and_decide_get_each_retry) {
     Options counts = plain_options();
     counts.retry.max_attempts = 3;
