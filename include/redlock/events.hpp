@@ -127,6 +127,7 @@ struct ReleasedEvent : ResourceEvent {
     std::optional<errc> failure{};  ///< errc::unknown: the keys may remain until they expire
     std::chrono::microseconds held_for{0};
     std::chrono::microseconds remaining{0};  ///< validity left when the release began
+    std::vector<NodeReport> nodes{};         ///< the votes, if it failed. Since 0.6.
 };
 
 /// A lock could not be listed in the will, the local file from which locks are released after a crash (see
@@ -190,6 +191,33 @@ struct OtherListEvent : NodeEvent {
 struct UnsafeNodeEvent : NodeEvent {
     bool may_evict = false;   ///< it evicts keys when its memory is full
     bool may_forget = false;  ///< it has no append-only file, and Options::restart_quarantine is off
+};
+
+/// A node's fault has begun, changed or ended. Unlike on_node_down(), it ignores a node that is only slow,
+/// and a lost connection that the next connect replaces. If both states are `healthy`, the client has logged
+/// in to a server for the first time. Since 0.6.
+struct NodeHealthEvent : NodeEvent {
+    enum class State : std::uint8_t {
+        healthy,
+        down,         ///< the client cannot connect
+        hung,         ///< it has been silent for Options::quorum_timeout, or for 1 s if that is unset
+        refusing,     ///< it answers the login, or requests for locks, with an error
+        quarantined,  ///< it does not vote on acquisitions
+    };
+    State state = State::healthy;
+    State before = State::healthy;
+    std::string remedy{};  ///< what helps, unless `detail` says so
+};
+
+/// The program has made a mistake that no call can return. Since 0.6.
+struct MisuseEvent : Event {
+    enum class Kind : std::uint8_t {
+        ttl_above_quarantine,  ///< a node that may forget locks got a ttl above Options::restart_quarantine
+        waits_for_itself,      ///< a thread waits on a Mutex for a name that it holds through a Mutex
+        unlocks_without_lock,  ///< a thread unlocked a Mutex or SharedMutex that it did not hold in that mode
+    };
+    Kind kind = Kind::ttl_above_quarantine;
+    std::string detail{};  ///< the mistake, its consequence and the remedy
 };
 
 /// The observer fell behind, and `count` events were dropped.
@@ -297,6 +325,12 @@ class Observer {
     /// This machine's wall clock is too far off. Called at most once an hour, and only if Options::fencing
     /// and Options::ask_nodes are on. Since 0.5.
     virtual void on_clock_offset(const ClockOffsetEvent& /*event*/) {}
+
+    /// A node needs an operator, or has recovered. Since 0.6.
+    virtual void on_node_health(const NodeHealthEvent& /*event*/) {}
+
+    /// The program needs a fix. A Redlock reports a ttl that is too long only once. Since 0.6.
+    virtual void on_misuse(const MisuseEvent& /*event*/) {}
 };
 
 }}  // namespace redlock

@@ -207,6 +207,7 @@ class BasicLock {
     [[nodiscard]] std::vector<NodeReport> nodes() const;
 
    private:
+    friend class BasicMutex<Transport, Clock>;
     friend bool detail::is_driven_by<Transport, Clock>(const BasicLock&,
                                                        const BasicRedlock<Transport, Clock>&) noexcept;
     friend std::stop_token detail::before_limit<Transport, Clock>(const BasicLock&,

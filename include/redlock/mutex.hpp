@@ -46,7 +46,8 @@ template <class AnyClock, class Duration>
 /// std::lock_guard, std::scoped_lock and std::lock. It excludes other threads of this process too, and is as
 /// thread-safe as a standard mutex.
 ///
-/// - It is not recursive, and the thread that locked it must unlock it.
+/// - It is not recursive, and the thread that locked it must unlock it. The observer hears if a thread
+///   waits for a name that it holds through another Mutex, or unlocks without holding the lock.
 /// - The Redlock must outlive it and must not be moved.
 /// - Two Mutexes for one resource compete with each other, so a std::scoped_lock over both never returns.
 /// - The lease expires with its ttl even if you have not unlocked. If the work may take longer, set

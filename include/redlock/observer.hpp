@@ -15,8 +15,8 @@ namespace redlock { inline namespace v0_6 {
 /// The severity of a log line. docs/reference/events.md lists what each level logs.
 enum class Level : std::uint8_t {
     debug,    ///< every attempt, acquisition and release; calls that are contended or cancelled
-    info,     ///< a node is up, or execute_wills() skipped another user's file
-    warning,  ///< trouble with a node, clock, will, extension or release; a lock lost at its renew_limit
+    info,     ///< a login, a renewal or release that is not confirmed yet, another user's will
+    warning,  ///< somebody should act, or a node's fault has ended
     error,    ///< any other lost lock or failure to lock; different node lists that allow two holders
 };
 

@@ -55,6 +55,35 @@ int check_refused(const std::optional<Failure>& failure) {
     return failure->message().find("fork") == std::string::npos ? 3 : 0;
 }
 
+// The server is paused, so the process is gone before any NOSCRIPT could arrive.
+TEST(Fork, R23_a_destructor_releases_after_SCRIPT_FLUSH_although_the_process_exits) {
+#if REDLOCK_TEST_IS_SANITIZED
+    GTEST_SKIP() << unlike_a_child;
+#endif
+    RedisServer server;
+    for (const Resources& wanted : {Resources{"name"}, Resources{shared("name")}, one_of("pool", 1)}) {
+        for (const bool fencing : {true, false}) {
+            const auto status = in_child([&]() -> int {
+                Options options = patient();
+                options.fencing = fencing;
+                Redlock locks{server.uri(), options};
+                if (!locks.try_lock(wanted, 1h).value().unlock()) return 1;
+                {
+                    const auto lock = locks.try_lock(wanted, 1h).value();
+                    server.query({"SCRIPT", "FLUSH"});
+                    ::kill(server.pid(), SIGSTOP);
+                }
+                ::_exit(0);
+            });
+            server.resume();
+            ASSERT_EQ(status, 0);
+            Redlock next{server.uri(), patient()};
+            auto lock = next.lock(wanted.permits() ? wanted : Resources{"name"}, {.wait = patience});
+            ASSERT_TRUE(lock && lock->unlock());
+        }
+    }
+}
+
 TEST(Fork, the_child_gets_a_clear_error_and_the_parents_lock_and_connections_are_unharmed) {
     Cluster cluster{3};
     auto locks = std::make_unique<Redlock>(connect_to(cluster));

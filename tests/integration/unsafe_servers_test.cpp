@@ -4,15 +4,15 @@
 #include <gtest/gtest.h>
 
 #include <functional>
-#include <future>
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "integration/connection_parts.hpp"
 #include "integration/growth_parts.hpp"
-#include "redlock/observer.hpp"
+#include "support/warnings.hpp"
 
 namespace redlock::test {
 namespace {
@@ -26,24 +26,12 @@ using testing::Not;
 // Returns the warnings about unsafe nodes from the whole life of a Redlock.
 std::vector<std::string> risks_logged(const std::vector<std::string>& uris, Options options = patient(),
                                       const std::function<void(Redlock&)>& use = warm_up) {
-    struct End : Observer {
-        void on_closed(const Event& /*event*/) override { closed.set_value(); }
-        std::promise<void> closed;
-    };
-    std::vector<std::string> lines;
-    const auto end = std::make_shared<End>();
-    const auto closed = end->closed.get_future();
-    const auto log = [&](Level level, std::string_view text) {
-        if (level == Level::warning && text.find("lock twice") != std::string_view::npos)
-            lines.emplace_back(text);
-    };
-    options.observer = combine_observers({log_to(log), end});
+    const Warnings log;
     {
-        Redlock locks{uris, options};
+        Redlock locks{uris, log.added_to(std::move(options))};
         use(locks);
     }
-    closed.wait();
-    return lines;
+    return log.at_end("lock twice");
 }
 
 void let_evict(RedisServer& server, const std::string& limit = "100mb") {

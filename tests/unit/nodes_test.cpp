@@ -45,7 +45,7 @@ TEST(Scripts, R23_are_called_by_SHA_and_resent_in_place_if_unknown) {
     EXPECT_EQ(count_of(world.handed("acquire"), "EVAL"), 3U);
     world.clock.advance(100ms);
     world.forget_handed();
-    ASSERT_TRUE(locks.try_lock("name", 10s));
+    ASSERT_TRUE(locks.try_lock("name", 10s).value().unlock());
     EXPECT_EQ(count_of(world.handed(), "EVAL"), 0U) << "the nodes already know the script";
 }
 
@@ -56,6 +56,31 @@ TEST(Scripts, R23_are_resent_after_a_restart_too) {
     const auto first = locks.try_lock("name", 10s);  // this call may be the one that finds out
     const auto lock = locks.try_lock("other", 10s);
     ASSERT_TRUE(lock) << lock.error().message();
+}
+
+TEST(Scripts, R23_destructors_send_the_text_ten_times_a_second_and_after_NOSCRIPT) {
+    World world{1};
+    auto locks = connected_to(world);
+    const auto form_of_release = [&] {
+        EXPECT_TRUE(got(locks.try_lock({"a", "b"}, 10s)));
+        return world.handed("release").back().request[0];
+    };
+    for (int i = 0; i < 2; ++i) {
+        world.clock.advance(100ms);
+        EXPECT_EQ(form_of_release(), "EVAL");
+        EXPECT_EQ(form_of_release(), "EVALSHA");
+    }
+    world.let_arrive();
+    world[0]->redis.forget_scripts();
+    EXPECT_EQ(form_of_release(), "EVAL");
+}
+
+TEST(Scripts, R23_a_node_that_forbids_EVAL_gets_no_text_from_a_destructor) {
+    World world{1};
+    world[0]->info.allows_eval = false;
+    auto locks = connect_to(world);
+    EXPECT_TRUE(got(locks.try_lock("name", 10s)));
+    EXPECT_EQ(world.handed("release").back().request[0], "EVALSHA");
 }
 
 TEST(Scripts, R23_a_node_that_always_answers_NOSCRIPT_is_asked_only_twice) {

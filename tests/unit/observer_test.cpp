@@ -250,7 +250,7 @@ TEST(LogTo, writes_a_negative_time_as_a_number) {
     RenewalLateEvent event;
     event.remaining = -560us;
     log_to([&](Level, std::string_view text) { line = text; })->on_renewal_late(event);
-    EXPECT_TRUE(line.ends_with(": -0.56 ms left")) << line;
+    EXPECT_TRUE(line.find(": -0.56 ms left") != std::string::npos) << line;
     EXPECT_EQ(detail::in_ms(-1234us), "-1.23 ms");
     EXPECT_EQ(detail::in_seconds(-1250ms), "-1.2 s");
 }

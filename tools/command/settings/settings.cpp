@@ -64,6 +64,9 @@ class Log final : public redlock::detail::CombinedObserver {
     /// run() itself says why it got no lock.
     void on_not_acquired(const redlock::NotAcquiredEvent& /*event*/) override {}
 
+    /// run() itself warns of a short quarantine, before it locks.
+    void on_misuse(const redlock::MisuseEvent& /*event*/) override {}
+
     void on_node_down(const redlock::NodeEvent& event) override {
         CombinedObserver::on_node_down(event);
         if (!hint_.empty() && is_refused_login(event.detail) && !has_hinted_.exchange(true))

@@ -26,6 +26,7 @@
 #include "redlock/detail/check/survey.hpp"
 #include "redlock/detail/client/arguments.hpp"
 #include "redlock/detail/client/client.hpp"
+#include "redlock/detail/client/mutex_holders.hpp"
 #include "redlock/detail/client/ownership.hpp"
 #include "redlock/detail/client/running_call.hpp"
 #include "redlock/detail/protocol/margin.hpp"
@@ -49,6 +50,7 @@ class ClientImpl final : public ClientInterface {
 
     [[nodiscard]] const Options& options() const noexcept override { return client_.options(); }
     [[nodiscard]] const ClockBase& clock() const noexcept override { return engine_.clock(); }
+    [[nodiscard]] Ref<MutexHolders> mutex_holders() const noexcept override { return mutex_holders_; }
 
     [[nodiscard]] std::optional<Failure> check_call(const Resources& resources,
                                                     const LockOptions& how) const override {
@@ -368,6 +370,8 @@ class ClientImpl final : public ClientInterface {
 
     Client<> client_;
     Engine& engine_ = client_.engine();
+    const Ref<MutexHolders> mutex_holders_ =
+        options().observer ? make_ref<MutexHolders>(*engine_.context().events()) : nullptr;
 };
 
 template <class>

@@ -29,6 +29,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
+class MutexHolders;
 class Scheduler;
 class TransportBase;
 using LeasePtr = Ref<Lease>;
@@ -48,6 +49,8 @@ class ClientInterface {
 
     [[nodiscard]] virtual const Options& options() const noexcept = 0;
     [[nodiscard]] virtual const ClockBase& clock() const noexcept = 0;
+    /// Returns null without an observer.
+    [[nodiscard]] virtual Ref<MutexHolders> mutex_holders() const noexcept = 0;
     /// Returns a failure if a call with these arguments can never work.
     [[nodiscard]] virtual std::optional<Failure> check_call(const Resources& resources,
                                                             const LockOptions& how) const = 0;

@@ -41,6 +41,10 @@ class CombinedObserver : public Observer {
     void on_node_quarantined(const QuarantinedEvent& event) override {
         forward(all_, &Observer::on_node_quarantined, event);
     }
+    void on_node_health(const NodeHealthEvent& event) override {
+        forward(all_, &Observer::on_node_health, event);
+    }
+    void on_misuse(const MisuseEvent& event) override { forward(all_, &Observer::on_misuse, event); }
     void on_node_unsafe(const UnsafeNodeEvent& event) override {
         forward(all_, &Observer::on_node_unsafe, event);
     }

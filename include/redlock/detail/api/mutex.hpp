@@ -20,6 +20,7 @@
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/stop_token.hpp"
+#include "redlock/detail/client/mutex_holders.hpp"
 #include "redlock/mutex.hpp"
 
 namespace redlock { inline namespace v0_6 {
@@ -33,6 +34,13 @@ namespace detail {
 class Occupancy {
    public:
     using SteadyTime = std::chrono::steady_clock::time_point;
+
+    explicit Occupancy(Ref<MutexHolders> holders) : holders_{std::move(holders)} {}
+
+    /// Returns null without an observer, and in a forked child.
+    [[nodiscard]] MutexHolders* holders() const noexcept {
+        return holders_ && !is_forked() ? holders_.get() : nullptr;
+    }
 
     /// Returns true if a thread inside keeps out a reader (if `reads` is set) or a writer (if not).
     [[nodiscard]] bool is_taken(bool reads) const {
@@ -95,6 +103,7 @@ class Occupancy {
         return reads ? inside_ != writer : inside_ == 0;
     }
 
+    const Ref<MutexHolders> holders_;
     mutable std::mutex mutex_;
     std::condition_variable_any freed_;
     std::ptrdiff_t inside_ = 0;  ///< the number of readers, or `writer`
@@ -141,14 +150,17 @@ BasicMutex<Transport, Clock>::BasicMutex(BasicRedlock<Transport, Clock>& locks, 
     : locks_{locks},
       resources_{std::move(resources)},
       how_{std::move(how)},
-      occupancy_{new detail::Occupancy} {
+      occupancy_{new detail::Occupancy{locks.client_ ? locks.client_->mutex_holders() : nullptr}} {
     if (const auto bad = detail::check_call(locks_.client_, resources_, how_)) {
         throw std::invalid_argument{"redlock: Mutex: " + bad->message()};
     }
 }
 
 template <class Transport, class Clock>
-BasicMutex<Transport, Clock>::~BasicMutex() = default;
+BasicMutex<Transport, Clock>::~BasicMutex() {
+    detail::MutexHolders* const holders = occupancy_->holders();
+    if (holders != nullptr && (lock_ || !readers_.empty())) holders->remove(resources_);
+}
 
 template <class Transport, class Clock>
 void BasicMutex<Transport, Clock>::lock() {
@@ -189,15 +201,20 @@ Result<void> BasicMutex<Transport, Clock>::enter(Mode mode, LockOptions& how,
     if (reads && occupancy_->is_written_by_this_thread()) {
         return Failure{errc::invalid_argument, "this thread already holds the SharedMutex as the writer"};
     }
+    const Resources& wanted = reads ? *to_read_ : resources_;
+    detail::MutexHolders* const holders = occupancy_->holders();
     for (;;) {
         how.wait = end ? std::chrono::ceil<std::chrono::milliseconds>(detail::left_until(*end)) : endless;
         // With no time to wait, Redlock::lock() would ask the nodes instead of queueing.
         if (how.wait.count() == 0 && occupancy_->is_taken(reads)) return detail::held_here(resources_, how_);
-        auto lock = locks_.lock(reads ? *to_read_ : resources_, how);
+        if (holders != nullptr && how.wait.count() != 0)
+            holders->check_wait(wanted, locks_.client_->clock().now());
+        auto lock = locks_.lock(wanted, how);
         if (!lock) return std::move(lock).error();
         const auto store = [&] {
             auto& destination = reads ? readers_[thread] : lock_.emplace();
             destination = *std::move(lock);
+            if (holders != nullptr) holders->add(resources_, destination.lease_);
         };
         if (occupancy_->try_enter(reads, store)) return {};
         lock->unlock();
@@ -241,6 +258,8 @@ template <class Transport, class Clock>
 void BasicMutex<Transport, Clock>::unlock() noexcept {
     // Leave first and release afterwards, so that the next thread can enter as soon as it has the lock.
     const auto lock = std::exchange(lock_, std::nullopt);
+    if (detail::MutexHolders* const holders = occupancy_->holders())
+        lock ? holders->remove(resources_) : holders->on_stray_unlock(resources_, /*reads=*/false);
     occupancy_->leave();
 }
 
@@ -257,6 +276,10 @@ void BasicSharedMutex<Transport, Clock>::unlock_shared() noexcept {
     auto guard = this->occupancy_->guard();
     const auto reader = this->readers_.extract(std::this_thread::get_id());  // releases last, as in unlock()
     guard.unlock();
+    if (detail::MutexHolders* const holders = this->occupancy_->holders()) {
+        reader ? holders->remove(this->resources_, reader.key())
+               : holders->on_stray_unlock(this->resources_, /*reads=*/true);
+    }
     if (reader) this->occupancy_->leave();
 }
 

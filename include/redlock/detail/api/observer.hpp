@@ -15,6 +15,7 @@
 #include "redlock/detail/api/result.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/inline.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/times.hpp"
 
 namespace redlock { inline namespace v0_6 {
@@ -71,7 +72,8 @@ class LogObserver final : public Observer {
             return write(Level::debug, {what, " of ", in_quotes(event.resources), ": valid for ",
                                         in_ms(event.remaining), " more"});
         }
-        write(Level::warning,
+        // A renewal goes on. If that does not help, on_renewal_late() and on_lost() follow.
+        write(event.is_renewal ? Level::info : Level::warning,
               {what, " of ", in_quotes(event.resources), " failed: ", to_string(*event.failure), "; ",
                in_ms(event.remaining), " left", votes_in_words(event.nodes)});
     }
@@ -80,7 +82,8 @@ class LogObserver final : public Observer {
     }
     void on_renewal_late(const RenewalLateEvent& event) override {
         write(Level::warning,
-              {"the renewal of ", in_quotes(event.resources), " is late: ", in_ms(event.remaining), " left"});
+              {"the renewal of ", in_quotes(event.resources), " is late: ", in_ms(event.remaining),
+               " left; fix: check the nodes and their load, or raise the ttl"});
     }
     void on_lost(const LostEvent& event) override {
         using Reason = LostEvent::Reason;
@@ -99,9 +102,13 @@ class LogObserver final : public Observer {
         const std::string_view how = event.way == Way::unlocked    ? "unlocked "
                                      : event.way == Way::passed_on ? "passed on "
                                                                    : "handed over ";
-        const std::string_view doubt = event.failure ? "; no quorum confirmed it" : "";
-        write(event.failure ? Level::warning : Level::debug,
-              {how, in_quotes(event.resources), " after ", in_ms(event.held_for), doubt});
+        const std::string_view doubt =
+            event.failure ? "; no quorum confirmed it, so it may last until its ttl ends" : "";
+        write(!event.failure               ? Level::debug
+              : are_only_slow(event.nodes) ? Level::info
+                                           : Level::warning,
+              {how, in_quotes(event.resources), " after ", in_ms(event.held_for), doubt,
+               votes_in_words(event.nodes)});
     }
     void on_not_covered(const NotCoveredEvent& event) override {
         write(Level::warning, {"the will does not cover ", in_quotes(event.resources), " and locks like it: ",
@@ -124,18 +131,24 @@ class LogObserver final : public Observer {
         }
     }
 
-    void on_node_up(const NodeEvent& event) override { write(Level::info, {event.endpoint, " is up"}); }
     void on_node_down(const NodeEvent& event) override {
-        write(Level::warning, {event.endpoint, " is down: ", event.detail});
+        write(Level::debug, {event.endpoint, " missed a vote: ", event.detail});
     }
-    void on_node_quarantined(const QuarantinedEvent& event) override {
-        write(Level::warning, {event.endpoint, " does not vote: ", event.detail});
+    void on_node_health(const NodeHealthEvent& event) override {
+        if (event.state == Health::healthy) {
+            return write(event.before == Health::healthy ? Level::info : Level::warning,
+                         {event.endpoint, words_for(event.before).end});
+        }
+        write(Level::warning, {event.endpoint, words_for(event.state).beginning, event.detail,
+                               event.remedy.empty() ? "" : "; fix: ", event.remedy});
     }
+    void on_misuse(const MisuseEvent& event) override { write(Level::warning, {event.detail}); }
     void on_node_unsafe(const UnsafeNodeEvent& event) override {
         write(Level::warning, {event.endpoint, " may grant a lock twice: ", event.detail});
     }
     void on_clock_jumped(const ClockJumpedEvent& event) override {
-        write(Level::warning, {event.endpoint, ": ", event.detail});
+        write(Level::warning, {event.endpoint, ": ", event.detail,
+                               "; fix: run NTP on the nodes, and let it slew their clocks"});
     }
     void on_clock_offset(const ClockOffsetEvent& event) override { write(Level::warning, {event.detail}); }
     void on_other_list(const OtherListEvent& event) override {
@@ -151,6 +164,32 @@ class LogObserver final : public Observer {
     }
 
    private:
+    using Health = NodeHealthEvent::State;
+    struct Words {
+        std::string_view beginning;
+        std::string_view end;
+    };
+
+    [[nodiscard]] static Words words_for(Health state) noexcept {
+        switch (state) {
+            case Health::healthy: break;
+            case Health::down: return {" is down: ", " is up again"};
+            case Health::hung: return {" hangs: ", " answers again"};
+            case Health::refusing: return {" refuses: ", " accepts requests again"};
+            case Health::quarantined: return {" does not vote: ", " is up and votes: its quarantine is over"};
+        }
+        return {"", " is up"};
+    }
+
+    /// Returns true if a quorum may still say yes. A node that never answers gets a warning of its own.
+    [[nodiscard]] static bool are_only_slow(const std::vector<NodeReport>& nodes) {
+        return 2 * count_if(nodes,
+                            [](const NodeReport& node) {
+                                return node.vote == Vote::granted || node.vote == Vote::timeout;
+                            }) >
+               nodes.size();
+    }
+
     void write(Level level, std::initializer_list<Part> parts) {
         if (level < least_) return;
         const std::string text = printable(joined(parts));

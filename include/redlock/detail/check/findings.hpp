@@ -18,10 +18,10 @@
 #include "redlock/detail/base/tls_faults.hpp"
 #include "redlock/detail/check/missing_rights.hpp"
 #include "redlock/detail/check/questions.hpp"
-#include "redlock/detail/check/remedies.hpp"
 #include "redlock/detail/nodes/clock_watch.hpp"
 #include "redlock/detail/nodes/eligibility.hpp"
 #include "redlock/detail/nodes/patience.hpp"
+#include "redlock/detail/nodes/remedies.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/protocol/cluster_nodes.hpp"
 #include "redlock/detail/protocol/errors.hpp"
@@ -87,111 +87,59 @@ class NodeExamination {
         if (cause == Cause::sentinel) return found_sentinel();
         if (facts_.same_server_as && cause == Cause::same_server) return found_same_server();
         if (is_cluster_error(fault)) return found_cluster_error(fault);
-        if (cause == Cause::no_scripts) return found_no_scripts();
-        if (is_tls(cause)) return found_unusable(Code::tls_failed, tls_remedy(fault));
-        if (cause == Cause::credentials) {
-            return found_unusable(Code::login_refused,
-                                  "check Options::credentials: it is called with the node for each login, "
-                                  "and must return within connect_timeout");
-        }
-        if (cause == Cause::stranger)
-            return found(Severity::error, Code::not_a_master, facts_.fault, no_vote,
-                         std::string{address_remedy(fault)});
-        if (facts_.vote == Vote::refused) return found_unusable(Code::login_refused, refusal_remedy());
-        if (fault.find(tls_fault::silent_end) != std::string_view::npos)
-            return found_unusable(Code::unreachable, silent_end_remedy);
-        if (cause == Cause::seeds) {
-            return found_unusable(
-                facts_.vote == Vote::timeout ? Code::no_answer : Code::unreachable,
-                facts_.is_cluster()
-                    ? "start the cluster, or correct its hosts and ports in the URI, or the firewall"
-                    : "start the sentinels, or correct their hosts and ports in the URI, or the firewall");
-        }
-        if (cause == Cause::backlog_full)
-            return found_unusable(Code::no_answer, "raise Options::backlog, or make fewer concurrent calls");
-        if (cause == Cause::no_descriptors) {
-            return found_unusable(
-                Code::unreachable,
-                "raise the limit of this process (ulimit -n), or look for leaked descriptors");
-        }
-        if (fault.find(named_by_seed) != std::string_view::npos ||
-            fault.find(named_by_sentinel) != std::string_view::npos) {
-            return found(Severity::error, facts_.vote == Vote::timeout ? Code::no_answer : Code::unreachable,
-                         facts_.fault, no_vote,
-                         joined({"if the master is down or hangs, wait for the failover; otherwise ",
-                                 address_remedy(fault)}));
-        }
-        if (facts_.vote == Vote::timeout) {
-            return found_unusable(Code::no_answer,
-                                  "check whether the server hangs or runs slow commands (SLOWLOG GET), or "
-                                  "the network drops packets; then raise connect_timeout and node_timeout");
-        }
-        if (facts_.is_cluster()) {
-            return found_unusable(Code::unreachable, "wait for the failover, or start the master");
-        }
-        if (facts_.endpoint.starts_with("unix:")) {
-            return found_unusable(
-                Code::unreachable,
-                "start the server, or correct the URI or the server's unixsocket and unixsocketperm");
-        }
-        found_unusable(
-            Code::unreachable,
-            "start the server, or correct the URI, the server's bind and protected-mode, or the firewall");
+        const Code code = code_of_absence();
+        const bool may_be_slow =
+            code == Code::no_answer && !facts_.has_seeds() && cause != Cause::backlog_full;
+        found(Severity::error, code, facts_.fault, no_vote,
+              remedy_of_absence() + (may_be_slow ? "; then raise connect_timeout and node_timeout" : ""));
     }
 
-    [[nodiscard]] std::string_view refusal_remedy() const {
-        const bool is_from_seeds = facts_.cause == Cause::seeds;
-        return facts_.is_cluster() ? cluster_remedy(facts_.fault, is_from_seeds)
-                                   : login_remedy(facts_.fault, is_from_seeds);
+    [[nodiscard]] Code code_of_absence() const {
+        const Cause cause = facts_.cause;
+        if (cause == Cause::no_scripts && denial_of(facts_.fault) != Denial::unknown_command)
+            return Code::missing_rights;
+        if (is_tls(cause)) return Code::tls_failed;
+        if (cause == Cause::stranger) return Code::not_a_master;
+        if (cause == Cause::credentials || facts_.vote == Vote::refused) return Code::login_refused;
+        if (facts_.fault.find(tls_fault::silent_end) != std::string::npos) return Code::unreachable;
+        return facts_.vote == Vote::timeout ? Code::no_answer : Code::unreachable;
     }
 
-    void found_unusable(Code code, std::string_view remedy) {
-        found(Severity::error, code, facts_.fault, no_vote, std::string{remedy});
+    [[nodiscard]] std::string remedy_of_absence() const {
+        return connection_remedy({facts_.vote, facts_.fault, facts_.cause}, facts_.endpoint);
     }
 
     void found_replica() {
         const bool has_details = facts_.cause == Cause::replica;  // the fault names its master
         found(Severity::error, Code::not_a_master,
               has_details ? facts_.fault : std::string{not_a_master.text}, no_vote,
-              "put its master in the URI, or use redis+sentinel:// if sentinels manage it; promote it only "
-              "after it has been a replica for the longest ttl");
+              std::string{replica_remedy});
     }
     void found_sentinel() {
         found(Severity::error, Code::not_a_master, std::string{a_sentinel.text}, no_vote,
-              "use redis+sentinel:// with all sentinels and the master's name, or the host and port of a "
-              "server");
-    }
-    void found_no_scripts() {
-        const bool is_denied = denial_of(facts_.fault) != Denial::unknown_command;
-        found(Severity::error, is_denied ? Code::missing_rights : Code::login_refused, facts_.fault, no_vote,
-              is_denied ? "ACL SETUSER <user> +eval +evalsha"
-                        : "do not rename or disable EVAL and EVALSHA; is it a Redis server?");
+              std::string{sentinel_remedy});
     }
     void found_same_server() {
         found(Severity::error, Code::same_server,
               joined({"it is the same server as ", all_[*facts_.same_server_as].endpoint}),
-              "one server has one vote, and if it is down, two nodes are down",
-              facts_.is_cluster() ? "give each URI the hosts of a different cluster"
-                                  : "point each URI at a different server");
+              "one server has one vote, and if it is down, two nodes are down", remedy_of_absence());
     }
     void found_cluster() {
         found(Severity::error, Code::cluster_mode, "it is a node of a Redis Cluster",
               "a cluster keeps each key on only some of its servers, and fails over to replicas that may not "
               "have it",
-              "use redis+cluster://HOSTS/TAG, with another cluster for each node (docs/operate/clusters.md); "
-              "or cluster-enabled no");
+              std::string{cluster_mode_remedy});
     }
     void found_cluster_error(std::string_view error) {
         if (!facts_.is_cluster()) return found_cluster();
         if (!error.starts_with("CLUSTERDOWN")) return found_slot_moving(std::string{error});
         found(Severity::error, Code::cluster_down, std::string{error}, no_vote,
-              "see redis-cli --cluster check; with cluster-require-full-coverage no, a failed shard stops "
-              "only its own slots");
+              std::string{request_remedy(error, facts_.endpoint)});
     }
     void found_slot_moving(std::string what) {
         found(Severity::error, Code::slot_moving, std::move(what),
               "it grants no locks until the move has ended, and the quarantine after it",
-              "move slots in only one cluster at a time; redis-cli --cluster fix ends a move that is stuck");
+              std::string{slot_moving_remedy});
     }
 
     // ---- what INFO says ----------------------------------------------------------------------------
@@ -266,14 +214,9 @@ class NodeExamination {
         if (refusal.empty()) return;
         if (refusal.starts_with("READONLY")) return found_replica();  // the login missed it if INFO is denied
         if (is_cluster_error(refusal)) return found_cluster_error(refusal);
-        const bool is_full = refusal == over_maxmemory || has_code(refusal, "OOM");
         found(Severity::error, Code::writes_refused, std::string{refusal}, why,
-              is_full ? std::string{full_memory_remedy}
-                      : "fix the cause that it reports; see also the server's log");
-    }
-
-    [[nodiscard]] static bool is_cluster_error(std::string_view error) noexcept {
-        return error.starts_with("MOVED") || error.starts_with("ASK") || error.starts_with("CLUSTERDOWN");
+              std::string{refusal == over_maxmemory ? full_memory_remedy
+                                                    : request_remedy(refusal, facts_.endpoint)});
     }
 
     /// Maps "7.0.15" to 700 and "6.2.1" to 602. Returns 0 if it cannot parse the version.

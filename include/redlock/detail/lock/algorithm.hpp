@@ -121,6 +121,7 @@ class Algorithm {
 
         const RoundPtr round = rounds_.release(*lease);
         round->if_unconnected = if_unconnected;
+        round->may_go_unread = if_unconnected == IfUnconnected::send;
         if (is_brief) round->limit = round->started + scheduler_.options().node_timeout;
         round->repeat_until = round->limit;
         if (if_unconnected != IfUnconnected::send)

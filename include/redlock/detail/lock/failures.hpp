@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -72,13 +73,30 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return failure;
 }
 
-/// Adds advice to the failure if the nodes were too slow for the round, or out of memory.
+/// Returns advice if waiting ends the quarantine of a node that has not voted. Driver only.
+[[nodiscard]] inline std::string_view quarantine_advice(Scheduler& scheduler, const Round& round) {
+    std::string_view advice;
+    for (std::size_t i = 0; i < round.ballots.size(); ++i) {
+        if (round.ballots[i].vote != Vote::quarantined) continue;
+        const auto quarantine = scheduler.nodes()[i].quarantine();
+        if (!quarantine || quarantine->left.count() <= 0) continue;
+        if (quarantine->began_late) {
+            return "an idle client counts a quarantine from its next call: set LockOptions::wait above the "
+                   "quarantine, or call nodes() every few seconds; durable nodes need no quarantine";
+        }
+        advice = "try again later, or set LockOptions::wait above the quarantine";
+    }
+    return advice;
+}
+
+/// Adds advice to the failure if the nodes were too slow for the round, out of memory or in quarantine.
 [[nodiscard]] inline Failure advised(Scheduler& scheduler, const Round& round, Failure failure) {
     std::string advice = scheduler.deadlines().advice_on(round);
     const auto is_full = [](const Ballot& ballot) { return has_code(ballot.text, "OOM"); };
     const bool lacks_votes = failure == errc::unreachable || failure == errc::unknown;
     if (advice.empty() && lacks_votes && any_of(round.ballots, is_full))
         advice = joined({"a node's memory is full: ", full_memory_remedy});
+    if (advice.empty() && failure == errc::unreachable) advice = quarantine_advice(scheduler, round);
     failure.set_advice(std::move(advice));
     return failure;
 }

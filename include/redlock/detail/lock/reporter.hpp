@@ -194,7 +194,10 @@ class Reporter {
                      const Result<void>& result) const noexcept {
         post(&Observer::on_released, lease, [&](ReleasedEvent& event) {
             event.way = way;
-            if (!result) event.failure = result.error().code();
+            if (!result) {
+                event.failure = result.error().code();
+                event.nodes = result.error().nodes();
+            }
             event.held_for = in_us(when - lease.acquired_at);
             event.remaining = left_in_us(time_until(lease.valid_until(), when));
         });

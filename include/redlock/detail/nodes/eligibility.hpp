@@ -54,6 +54,7 @@ struct Quarantine {
     std::string_view reason;
     std::chrono::nanoseconds left{0};  ///< the time until it votes again; 0 if waiting does not help
     bool is_for_mark = false;          ///< other nodes' logins may end it, see Nodes::settle_marks()
+    bool began_late = false;           ///< it counts from our login, seconds after the server had started
 
     [[nodiscard]] std::string text() const {
         if (left.count() <= 0) return std::string{reason};
@@ -84,6 +85,7 @@ class Eligibility {
         // uptime (the age of its mark) always counts, or each idle client would sit out every past failover.
         const bool is_first = run_id_.empty();
         quarantined_until_ = now + (is_first || is_slot_ ? rest_of(quarantine, info.uptime) : quarantine);
+        began_late_ = !is_first && !is_slot_ && certain(info.uptime).count() > 0;
         const bool may_be_recent = !is_first || (info.was_promoted && !is_replaceable_);
         present_since_ = now + -(may_be_recent ? std::chrono::seconds{0} : certain(info.uptime));
         run_id_ = info.run_id;
@@ -159,7 +161,9 @@ class Eligibility {
         const TimePoint now = clock.now();
         const std::chrono::nanoseconds left = quarantined_until_ - now;
         const std::chrono::nanoseconds for_mark = unmarked_until_.value_or(quarantined_until_) - now;
-        if (left.count() > 0) return Quarantine{reason(), std::max(left, for_mark), for_mark > left};
+        if (left.count() > 0)
+            return Quarantine{reason(), std::max(left, for_mark), for_mark > left,
+                              began_late_ && !is_promoted_};
         if (for_mark.count() <= 0) return std::nullopt;
         return Quarantine{"it was empty, and may have replaced a server that had locks", for_mark, true};
     }
@@ -210,6 +214,7 @@ class Eligibility {
     bool is_slot_ = false;  ///< the node is a tag in a cluster
     bool reports_promotions_ = false;
     bool is_promoted_ = false;  ///< a promotion caused the last quarantine
+    bool began_late_ = false;   ///< see Quarantine
     bool is_identified_ = true;
     bool has_run_id_ = false;
     bool is_unknown_ = true;  ///< the server does not identify itself

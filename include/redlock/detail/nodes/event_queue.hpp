@@ -96,6 +96,11 @@ class EventQueue final : public Counted {
         }
     }
 
+    template <class Describe>
+    void post_misuse(MisuseEvent::Kind kind, const Describe& describe) noexcept {
+        post(&Observer::on_misuse, [&] { return MisuseEvent{{}, kind, describe()}; });
+    }
+
     /// Waits until all events are delivered, but no longer than `longest`.
     void close(std::chrono::nanoseconds longest) noexcept {
         std::unique_lock lock{mutex_};

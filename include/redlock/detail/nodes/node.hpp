@@ -97,7 +97,7 @@ class Node {
         const Sent state = is_up && round->traits().goes_alone ? Sent::accepted : ensure_connected();
         const bool must_wait = state != Sent::accepted && !round->traits().is_release;
         if (must_wait && state != Sent::connecting) {
-            if (reporter) reporter->on_down(transport().fault(index_).text);
+            if (reporter) reporter->on_unusable(transport().fault(index_), is_up);
             return fail(round, transport().fault(index_));
         }
         if (!has_room_for(*round)) return fail(round, backlog_full);
@@ -221,6 +221,7 @@ class Node {
     }
 
     void on_down(const Fault& fault) {
+        if (reporter) reporter->on_disconnect(fault, is_up, in_flight);
         has_failed_ = !is_up || fault.vote == Vote::refused;
         is_up = false;
         is_duplicate = false;
@@ -230,7 +231,6 @@ class Node {
         held_.reset();
         const std::string text{fault.text};  // a copy: a coroutine that resumes below may overwrite the fault
         last_fault = text;
-        if (reporter) reporter->on_down(text);
         auto lost = in_flight.take_all();
         auto queued = unsent.take_all();
         while (!lost.empty()) on_connection_lost(lost.pop(), {fault.vote, text, fault.cause});
@@ -344,7 +344,7 @@ class Node {
             if (options().ask_nodes && !traits.goes_alone && clock_watch.is_due(round->started))
                 send_own(time_command());
             if (forms_.needs_load_first(round->command)) send_own(load_command(*round->command.script()));
-            by_text = forms_.needs_text(round->command);
+            by_text = forms_.needs_text(*round);
             sent = forms_.write(round->command, by_text,
                                 [this](std::string_view bytes) { return transport().send(index_, bytes); });
         }
@@ -367,6 +367,7 @@ class Node {
         if (round->keys && round->key_lifetime.count() > 0)
             round->keys->on_sent(index_, connection, round->key_lifetime);
         if (round->may_need_resend()) ++resendable_in_flight;
+        if (reporter && in_flight.empty()) reporter->health.on_asked();
         in_flight.push(round);
         if (checks_role(*round)) transport().send(index_, role_request);
     }

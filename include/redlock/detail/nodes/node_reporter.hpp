@@ -16,6 +16,7 @@
 #include "redlock/detail/nodes/context.hpp"
 #include "redlock/detail/nodes/eligibility.hpp"
 #include "redlock/detail/nodes/event_queue.hpp"
+#include "redlock/detail/nodes/node_health.hpp"
 #include "redlock/detail/nodes/node_lists.hpp"
 #include "redlock/detail/nodes/node_owner.hpp"
 #include "redlock/detail/nodes/round.hpp"
@@ -31,23 +32,47 @@ class NodeReporter {
    public:
     NodeReporter(const Context& context, const NodeOwner& owner, const Eligibility& eligibility,
                  std::size_t index)
-        : context_{context},
+        : health{context, owner, eligibility, index},
+          context_{context},
           owner_{owner},
           eligibility_{eligibility},
           queue_{*context.events()},
           index_{index} {}
 
+    NodeHealth health;
+
     void on_login(const NodeInfo& info) {
         on_up();
+        health.on_login();
         report_risks(info);
+        is_durable_ = info.is_durable;
     }
 
-    /// Repeated connects that fail for the same reason are reported once.
-    void on_down(std::string_view why) {
-        if (!server_ && fault_ == why) return;
-        server_.reset();
-        fault_ = why;
-        report_state(false, fault_);
+    /// Returns true if it has reported that the round's lock may outlast a quarantine of this node.
+    [[nodiscard]] bool check_ttl(const Round& round) const noexcept {
+        const std::chrono::milliseconds quarantine = quarantine_of(context_.options());
+        if (is_durable_ || quarantine.count() == 0 || round.key_lifetime.count() == 0) return false;
+        // The command's own ttl may include the drift.
+        const std::chrono::milliseconds ttl = round.patience->ttl;
+        if (ttl <= quarantine) return false;
+        queue_.post_misuse(MisuseEvent::Kind::ttl_above_quarantine, [&] {
+            return joined({"a ttl of ", ttl.count(), " ms is longer than the quarantine of ",
+                           quarantine.count(), " ms, so ", context_.transport().endpoint(index_),
+                           " may grant a held lock after a restart or failover; fix: raise "
+                           "Options::restart_quarantine to the longest ttl in all clients"});
+        });
+        return true;
+    }
+
+    void on_disconnect(const Fault& fault, bool was_up, const RequestQueue& in_flight) {
+        on_down(fault.text);
+        was_up ? health.on_connection_lost(fault, in_flight) : health.on_connect_failed(fault);
+    }
+
+    /// The transport takes no request. If a connect fails at once, this is the only sign of it.
+    void on_unusable(const Fault& fault, bool is_up) {
+        if (!is_up && (server_ || fault_ != fault.text)) health.on_connect_failed(fault);
+        on_down(fault.text);
     }
 
     /// Reports each quarantine once while the node stays up.
@@ -69,15 +94,13 @@ class NodeReporter {
         });
     }
 
-    /// After a refusal, a connected node counts as down until it votes on a later request. An error about one
-    /// key's value, or about the script cache, says nothing about the node.
+    /// After a refusal, a connected node counts as down until it votes on a later request.
     void on_answer(const Round& round, const Ballot& answer) {
+        health.on_answer(round.command, answer);
         if (!server_ || !round.traits().holds_keys) return;
         if (answer.vote == Vote::refused) {
-            for (const std::string_view code : {"FOREIGN", "WRONGTYPE", "NOSCRIPT"}) {
-                if (has_code(answer.text, code)) return;
-            }
-            return on_failing(round.started, answer.text);
+            if (is_about_node(answer.text)) on_failing(round.started, answer.text);
+            return;
         }
         if (!failed_at_ || !has_passed(*failed_at_, round.started)) return;
         server_.reset();
@@ -138,6 +161,14 @@ class NodeReporter {
     }
 
    private:
+    /// Repeated connects that fail for the same reason are reported once.
+    void on_down(std::string_view why) {
+        if (!server_ && fault_ == why) return;
+        server_.reset();
+        fault_ = why;
+        report_state(false, fault_);
+    }
+
     /// A new connection to the same server is not reported, because idle connections come and go.
     void on_up() {
         if (server_ != eligibility_.server()) {
@@ -200,6 +231,7 @@ class NodeReporter {
     const Eligibility& eligibility_;
     EventQueue& queue_;
     const std::size_t index_;
+    bool is_durable_ = false;  ///< see NodeInfo
 
     // What was last reported.
     std::optional<std::uint64_t> server_;  ///< the connected server, if any

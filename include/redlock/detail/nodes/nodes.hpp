@@ -239,12 +239,13 @@ class Nodes final : private NodeOwner {
         return have_unanswered() && context_.now() - awake_at_ >= recently;
     }
 
-    /// Returns when repeat_releases() or expire_releases() has work to do.
+    /// Returns when repeat_releases(), expire_releases() or report_silence() has work to do.
     [[nodiscard]] std::optional<TimePoint> next_due() const {
         std::optional<TimePoint> next;
         for (const Node& node : nodes_) {
             const PendingReleases& pending = node.pending_releases;
             if (pending.are_urgent() || pending.are_paused()) next = first_of(next, pending.next_due());
+            if (node.reporter && node.is_up) next = first_of(next, node.reporter->health.hangs_at());
         }
         return next;
     }
@@ -263,6 +264,8 @@ class Nodes final : private NodeOwner {
             if (read_until_ - node.connection.since >= timeout &&
                 node.in_flight.has_waited(timeout, read_until_))
                 node.reporter->on_silent(read_until_);
+            if (node.is_up)
+                node.reporter->health.on_polled(node.in_flight, node.round_trip.best(), read_until_);
         }
     }
 
@@ -281,7 +284,11 @@ class Nodes final : private NodeOwner {
         events_.on_connection_changed();
     }
 
-    void on_sent(std::size_t i, const Round& round) override { lists_.on_sent(i, round); }
+    void on_sent(std::size_t i, const Round& round) override {
+        lists_.on_sent(i, round);
+        if (nodes_[i].reporter && !has_reported_ttl_)
+            has_reported_ttl_ = nodes_[i].reporter->check_ttl(round);
+    }
 
     void on_answer(std::size_t i, const RoundPtr& round, const Ballot& answer) override {
         if (round->command.kind() == Command::Kind::announce) lists_.on_answer(i, answer);
@@ -476,6 +483,7 @@ class Nodes final : private NodeOwner {
     OwnClock own_clock_{context_, nodes_};
     std::vector<RoundPtr> unwritten_;  ///< awaited rounds, until the transport tries to write them
     std::uint64_t successful_rounds_ = 0;
+    bool has_reported_ttl_ = false;
     TimePoint read_until_{};
     TimePoint awake_at_{};  ///< when the last poll woke up; it dates replies, but timeouts use read_until_
 };

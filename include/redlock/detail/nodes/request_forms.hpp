@@ -2,9 +2,13 @@
 // Chooses the form in which one node gets a command: a script's SHA, its text, or a native release.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
+#include <utility>
 
+#include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/nodes/native_release.hpp"
+#include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/protocol/command.hpp"
 #include "redlock/detail/protocol/reply.hpp"
@@ -18,23 +22,26 @@ class RequestForms {
     void on_up(const NodeInfo& info) {
         scripts_ = info.scripts;
         loads_scripts_ = info.loads_scripts;
-        sent_ = 0;
+        allows_eval_ = info.allows_eval;
+        sent_ = fresh_ = 0;
         native_release.on_up(info);
     }
 
     /// If the login could not load the scripts, the first use of each script sends its text. If we waited for
     /// NOSCRIPT and resent the script, later requests would overtake it.
-    [[nodiscard]] bool needs_text(const Command& command) noexcept {
+    [[nodiscard]] bool needs_text(const Round& round) noexcept {
+        const Command& command = round.command;
         if (command.script() == nullptr || native_release.replaces(command)) return false;
         if (scripts_ == Scripts::by_text) return true;
-        return !loads_scripts_ && mark_first_use(*command.script());
+        const bool is_first = !loads_scripts_ && add(sent_, *command.script());
+        return (round.may_go_unread && needs_refresh(round)) || is_first;
     }
 
     /// The login loads only the scripts of exclusive locks. Returns true if this one must be loaded first.
     [[nodiscard]] bool needs_load_first(const Command& command) noexcept {
         const Script* const script = command.script();
         if (script == nullptr || script->index < loaded_scripts.size()) return false;
-        return scripts_ == Scripts::by_name && loads_scripts_ && mark_first_use(*script);
+        return scripts_ == Scripts::by_name && loads_scripts_ && add(sent_, *script);
     }
 
     template <class Send>
@@ -48,6 +55,7 @@ class RequestForms {
     [[nodiscard]] bool asks_for_text(const Reply& reply) {
         // The login did not test EVALSHA, or the permission was withdrawn since.
         if (is_evalsha_refused(reply)) scripts_ = Scripts::by_text;
+        if (is_unknown_script(reply)) fresh_ = 0;
         return is_unknown_script(reply) || is_evalsha_refused(reply);
     }
 
@@ -59,16 +67,28 @@ class RequestForms {
     }
 
    private:
-    [[nodiscard]] bool mark_first_use(const Script& script) noexcept {
+    /// Adds the script to a set of bits. Returns false if it was there.
+    [[nodiscard]] static bool add(std::uint32_t& scripts, const Script& script) noexcept {
         const std::uint32_t bit = 1U << script.index;
-        const bool is_first = (sent_ & bit) == 0;
-        sent_ |= bit;
-        return is_first;
+        return (std::exchange(scripts, scripts | bit) & bit) == 0;
+    }
+
+    /// Nothing announces a SCRIPT FLUSH, so a request that nobody may resend carries its script's text. The
+    /// node must hash that text, so a busy connection carries it only ten times a second (R23).
+    [[nodiscard]] bool needs_refresh(const Round& round) noexcept {
+        if (fresh_ == 0 || has_passed(fresh_until_, round.started)) {
+            fresh_ = 0;
+            fresh_until_ = round.started + std::chrono::milliseconds{100};
+        }
+        return allows_eval_ && add(fresh_, *round.command.script());
     }
 
     Scripts scripts_ = Scripts::by_name;
     bool loads_scripts_ = true;  ///< see NodeInfo
-    std::uint32_t sent_ = 0;     ///< one bit for each script whose text this connection has carried
+    bool allows_eval_ = true;
+    std::uint32_t sent_ = 0;   ///< one bit for each script whose text this connection has carried
+    std::uint32_t fresh_ = 0;  ///< the scripts that need no refresh before fresh_until_
+    TimePoint fresh_until_{};
 };
 
 }}}  // namespace redlock::detail

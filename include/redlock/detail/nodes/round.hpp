@@ -138,6 +138,8 @@ struct Round : Suspended, RoundTiming {
     bool measures_distance = true;
     /// The round may shorten a ttl, and no counter keeps it from running after a later extension (R75).
     bool must_not_run_late = false;
+    /// A destructor sends the round, so the process may be gone when the replies arrive (R23).
+    bool may_go_unread = false;
 
     Ref<KeyRecords> keys;                      ///< the keys that the round creates, extends or deletes
     std::chrono::nanoseconds key_lifetime{0};  ///< how long the keys last at least, once the command runs

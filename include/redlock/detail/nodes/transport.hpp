@@ -62,6 +62,8 @@ struct NodeInfo {
     /// See UnsafeNodeEvent. The login asks only if there is an observer.
     bool may_evict = false;
     bool may_forget = false;
+    bool is_durable = false;  ///< it is a plain server that shows an append-only file
+    bool allows_eval = true;
 };
 
 /// The result of send() or connect().

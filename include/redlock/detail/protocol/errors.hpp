@@ -92,6 +92,15 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return has_code(error, "FOREIGN") || has_code(error, "WRONGTYPE") || has_code(error, "NOPERM");
 }
 
+/// An error about one key's value, or about the script cache, says nothing about the node.
+[[nodiscard]] inline bool is_about_node(std::string_view error) {
+    return !has_code(error, "FOREIGN") && !has_code(error, "WRONGTYPE") && !has_code(error, "NOSCRIPT");
+}
+
+[[nodiscard]] inline bool is_cluster_error(std::string_view error) noexcept {
+    return error.starts_with("MOVED") || error.starts_with("ASK") || error.starts_with("CLUSTERDOWN");
+}
+
 /// Some managed services forbid TIME in scripts. Their error names no command, so we add no_time_in_scripts.
 [[nodiscard]] inline bool is_forbidden_in_scripts(std::string_view error) noexcept {
     return error.find("not allowed from script") != std::string_view::npos;

@@ -53,4 +53,11 @@ struct Product {
     return enabled.empty() ? product.kind == Product::Kind::dragonfly : enabled == "0";
 }
 
+/// Reads INFO persistence. A service may hide the field, so this is not the opposite of the function above.
+[[nodiscard]] inline bool shows_append_only_file(const Product& product,
+                                                 std::string_view persistence) noexcept {
+    if (product.kind == Product::Kind::garnet) return !persistence.empty();
+    return info_field(persistence, "aof_enabled") == "1";
+}
+
 }}}  // namespace redlock::detail

@@ -75,6 +75,7 @@ enum class Cause : std::uint8_t {
     same_server,
     no_scripts,
     backlog_full,
+    silent_login,  ///< the host has accepted the connection, but the server does not answer
 };
 
 [[nodiscard]] constexpr bool is_tls(Cause cause) noexcept {

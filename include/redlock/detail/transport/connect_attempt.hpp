@@ -165,7 +165,8 @@ class ConnectAttempt {
         if (stage_ == Stage::asking) return Cause::seeds;
         if (stage_ == Stage::looking_up)
             return route_.addresses.is_looking_up() ? Cause::other : Cause::credentials;
-        return stage_ == Stage::logging_in && stream_->is_in_handshake() ? Cause::tls : Cause::other;
+        if (stage_ != Stage::logging_in) return Cause::other;
+        return stream_->is_in_handshake() ? Cause::tls : Cause::silent_login;
     }
 
     [[nodiscard]] std::string within(std::chrono::milliseconds limit) const {

@@ -220,10 +220,10 @@ class Login {
         return !is_view_of_master(text, member_, slot_of(endpoint_.tag()));
     }
 
-    /// Asks for the facts behind UnsafeNodeEvent. Before Redis 7, INFO takes one section at a time.
+    /// Asks for the facts behind the log's warnings. Before Redis 7, INFO takes one section at a time.
     void ask_about_risks(OutBuffer& out) {
         send(out, Step::info_memory, {"INFO", "memory"});
-        if (!needs_run_id(options_)) send(out, Step::info_persistence, {"INFO", "persistence"});
+        send(out, Step::info_persistence, {"INFO", "persistence"});
     }
 
     /// Returns true if AUTH or SELECT may still be refused.
@@ -368,7 +368,8 @@ class Login {
         } else if (step == Step::info_memory) {
             info_.may_evict = may_evict(text);
         } else if (step == Step::info_persistence) {
-            info_.may_forget = lacks_append_only_file(info_.product, text);
+            info_.may_forget = !needs_run_id(options_) && lacks_append_only_file(info_.product, text);
+            info_.is_durable = endpoint_.seeds().empty() && shows_append_only_file(info_.product, text);
         } else if (step == Step::id) {
             id_ = reply.integer;
         }
@@ -420,6 +421,7 @@ class Login {
             text.find("key") != std::string_view::npos || text.find("argument") != std::string_view::npos;
         const bool is_refused = is_lasting_refusal(text) && (text.starts_with("NOPERM") || !is_about_form);
         if (!is_refused) return;
+        if (step == Step::by_text) info_.allows_eval = false;
         if (step == Step::by_name) {
             info_.scripts = Scripts::by_text;
         } else if (info_.scripts == Scripts::by_text) {

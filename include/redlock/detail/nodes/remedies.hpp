@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-// Picks the remedy for a failed connection by matching the text of the fault.
+// Picks the remedy for a node's fault, for the log and for check().
 #pragma once
 
 #include <array>
 #include <cstddef>
+#include <string>
 #include <string_view>
 
+#include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/tls_faults.hpp"
+#include "redlock/detail/base/uri.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
@@ -26,6 +29,7 @@ template <std::size_t Count>
     return otherwise;
 }
 
+inline constexpr std::string_view busy_remedy = "find the long-running script; SCRIPT KILL ends it";
 inline constexpr std::string_view silent_end_remedy =
     "if it requires TLS: rediss:// in the URI (or rediss+sentinel://, rediss+cluster://), and Options::tls; "
     "otherwise check that it is running, and read its log";
@@ -159,7 +163,7 @@ inline constexpr std::string_view silent_end_remedy =
         Remedy{"SELECT", "no database in the URI: the server has none"},
         Remedy{"max number of clients", "raise maxclients on the server, or close connections"},
         Remedy{"LOADING", "wait until the server has loaded its data"},
-        Remedy{"BUSY", "find the long-running script; SCRIPT KILL ends it"},
+        Remedy{"BUSY", busy_remedy},
     };
     return remedy_for(fault, server_remedies,
                       "correct the host and the port in the URI: is it a Redis server? See also its log");
@@ -194,6 +198,98 @@ inline constexpr std::string_view silent_end_remedy =
     const std::string_view otherwise = login_remedy(fault, false);
     return is_from_seeds ? remedy_for(fault, seed_remedies, otherwise)
                          : remedy_for(fault, master_remedies, otherwise);
+}
+
+inline constexpr std::string_view replica_remedy =
+    "put its master in the URI, or use redis+sentinel:// if sentinels manage it; promote it only after it "
+    "has "
+    "been a replica for the longest ttl";
+inline constexpr std::string_view sentinel_remedy =
+    "use redis+sentinel:// with all sentinels and the master's name, or the host and port of a server";
+inline constexpr std::string_view cluster_mode_remedy =
+    "use redis+cluster://HOSTS/TAG, with another cluster for each node (docs/operate/clusters.md); or "
+    "cluster-enabled no";
+inline constexpr std::string_view slot_moving_remedy =
+    "move slots in only one cluster at a time; redis-cli --cluster fix ends a move that is stuck";
+
+/// For a node that accepts the login, but answers a request with this error.
+[[nodiscard]] inline std::string_view request_remedy(std::string_view error, std::string_view endpoint) {
+    constexpr std::string_view rights = "give the user the rights that redlock check NAME lists";
+    constexpr std::array remedies{
+        Remedy{"READONLY ", replica_remedy},
+        Remedy{"OOM ", full_memory_remedy},
+        Remedy{"MISCONF ", "free space on its disk, or correct the permissions of its directory"},
+        Remedy{"NOREPLICAS ", "start its replicas, or lower min-replicas-to-write"},
+        Remedy{"BUSY ", busy_remedy},
+        Remedy{"NOPERM ", rights},
+        Remedy{"ACL failure in script", rights},
+        Remedy{"The user executing the script", rights},
+        Remedy{"CLUSTERDOWN ",
+               "see redis-cli --cluster check; with cluster-require-full-coverage no, a failed shard stops "
+               "only its own slots"},
+    };
+    if (is_cluster_error(error) && !is_cluster_uri(endpoint)) return cluster_mode_remedy;
+    return remedy_for(error, remedies,
+                      is_cluster_error(error)
+                          ? slot_moving_remedy
+                          : "remove the cause that it reports; see also the server's log");
+}
+
+/// Returns nothing unless the fault's cause alone says what to do.
+[[nodiscard]] inline std::string_view remedy_of_cause(const Fault& fault, bool is_cluster) noexcept {
+    switch (fault.cause) {
+        case Cause::replica: return replica_remedy;
+        case Cause::sentinel: return sentinel_remedy;
+        case Cause::same_server:
+            return is_cluster ? "give each URI the hosts of a different cluster"
+                              : "point each URI at a different server";
+        case Cause::no_scripts:
+            return fault.text.find("unknown command") == std::string_view::npos
+                       ? "ACL SETUSER <user> +eval +evalsha"
+                       : "do not rename or disable EVAL and EVALSHA; is it a Redis server?";
+        case Cause::tls:
+        case Cause::tls_name: return tls_remedy(fault.text);
+        case Cause::credentials:
+            return "check Options::credentials: it is called with the node for each login, and must return "
+                   "within connect_timeout";
+        case Cause::stranger: return address_remedy(fault.text);
+        case Cause::backlog_full: return "raise Options::backlog, or make fewer concurrent calls";
+        case Cause::no_descriptors:
+            return "raise the limit of this process (ulimit -n), or look for leaked descriptors";
+        default: return {};
+    }
+}
+
+/// For a node that has no usable connection.
+[[nodiscard]] inline std::string connection_remedy(const Fault& fault, std::string_view endpoint) {
+    const auto says = [&](std::string_view words) {
+        return fault.text.find(words) != std::string_view::npos;
+    };
+    const bool is_cluster = is_cluster_uri(endpoint);
+    const bool is_from_seeds = fault.cause == Cause::seeds;
+    if (has_code(fault.text, "READONLY") || is_cluster_error(fault.text))
+        return std::string{request_remedy(fault.text, endpoint)};
+    if (const auto remedy = remedy_of_cause(fault, is_cluster); !remedy.empty()) return std::string{remedy};
+    if (fault.vote == Vote::refused)
+        return std::string{(is_cluster ? cluster_remedy : login_remedy)(fault.text, is_from_seeds)};
+    if (says(tls_fault::silent_end)) return std::string{silent_end_remedy};
+    if (is_from_seeds) {
+        return is_cluster
+                   ? "start the cluster, or correct its hosts and ports in the URI, or the firewall"
+                   : "start the sentinels, or correct their hosts and ports in the URI, or the firewall";
+    }
+    if (says(named_by_seed) || says(named_by_sentinel))
+        return joined({"if the master is down or hangs, wait for the failover; otherwise ",
+                       address_remedy(fault.text)});
+    if (fault.vote == Vote::timeout) {
+        return "check whether the server is stopped, waits for its disk or runs slow commands (SLOWLOG GET), "
+               "or the network drops packets";
+    }
+    if (is_cluster) return "wait for the failover, or start the master";
+    return endpoint.starts_with("unix:")
+               ? "start the server, or correct the URI or the server's unixsocket and unixsocketperm"
+               : "start the server, or correct the URI, the server's bind and protected-mode, or the "
+                 "firewall";
 }
 
 }}}  // namespace redlock::detail

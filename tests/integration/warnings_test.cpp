@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the log says about the faults of real servers (R78), and about the program's own mistakes.
+#include "support/warnings.hpp"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <functional>
+#include <mutex>
+#include <shared_mutex>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "integration/fixture.hpp"
+#include "integration/sentinel_parts.hpp"
+#include "redlock/mutex.hpp"
+
+namespace redlock::test {
+namespace {
+
+using testing::AllOf;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+
+// Keeps locking until the log has these words.
+void work_until_logged(Redlock& locks, const Warnings& log, std::string_view words) {
+    EXPECT_TRUE(eventually(patience, [&] {
+        static_cast<void>(got(locks.try_lock("name", 100ms)));
+        return !log.so_far(words).empty();
+    })) << words;
+}
+
+TEST(RealFaults, R78_a_restart_and_a_wrong_password_each_begin_and_end_once) {
+    RedisServer server{{.tcp = true, .append_only = true, .users = {"app on >secret ~* +@all"}}};
+    const Warnings log;
+    {
+        Redlock locks{server.tcp_uri("app:secret"), log.added_to(patient())};
+        warm_up(locks);
+        server.kill();
+        work_until_logged(locks, log, "is down");
+        server.restart();
+        work_until_logged(locks, log, "is up again");
+        server.query({"ACL", "SETUSER", "app", "resetpass", ">other"});
+        server.query({"CLIENT", "KILL", "USER", "app"});
+        work_until_logged(locks, log, "refuses");
+        server.query({"ACL", "SETUSER", "app", ">secret"});
+        work_until_logged(locks, log, "accepts");
+    }
+    EXPECT_THAT(log.at_end(server.tcp_uri() + " is"),
+                ElementsAre(HasSubstr("start the server"), HasSubstr("is up again")));
+    EXPECT_THAT(log.at_end("refuses"),
+                ElementsAre(AllOf(HasSubstr("WRONGPASS"), HasSubstr("fix: correct the user"))));
+}
+
+TEST(RealFaults, R78_a_server_that_never_answers_the_login_hangs) {
+    RedisServer server{{.append_only = true}};
+    server.pause();
+    const Warnings log;
+    {
+        Redlock locks{server.uri(), log.added_to({.connect_timeout = 100ms, .quorum_timeout = 300ms})};
+        work_until_logged(locks, log, "hangs");
+    }
+    EXPECT_THAT(log.at_end(), ElementsAre(HasSubstr("SLOWLOG")));
+}
+
+std::vector<std::string> ttl_warnings(const std::vector<std::string>& uris, std::chrono::milliseconds ttl,
+                                      std::chrono::milliseconds extension) {
+    Options options = patient();
+    options.restart_quarantine = 300ms;
+    const Warnings log;
+    {
+        Redlock locks{uris, log.added_to(options)};
+        for (const char* name : {"a", "b"}) {
+            EXPECT_TRUE(eventually(patience, [&] {
+                auto lock = locks.try_lock(name, ttl);
+                return lock && lock->extend(extension);
+            }));
+        }
+    }
+    return log.at_end("longer than the quarantine");
+}
+
+TEST(Misuse, a_ttl_above_the_quarantine_gets_one_warning) {
+    const Cluster cluster{2};
+    EXPECT_THAT(ttl_warnings(cluster.uris(), 60s, 300ms), ElementsAre(HasSubstr("a ttl of 60000 ms")));
+    EXPECT_THAT(ttl_warnings(cluster.uris(), 300ms, 301ms), ElementsAre(HasSubstr("restart_quarantine")));
+    EXPECT_THAT(ttl_warnings(cluster.uris(), 300ms, 300ms), IsEmpty());
+}
+
+TEST(Misuse, only_plain_servers_with_an_append_only_file_excuse_a_long_ttl) {
+    const RedisServer persistent{{.tcp = true, .append_only = true}};
+    const RedisServer forgetful;
+    const FakeSentinel sentinel{{.port = persistent.port()}};
+    EXPECT_THAT(ttl_warnings({persistent.uri()}, 60s, 60s), IsEmpty());
+    EXPECT_THAT(ttl_warnings({persistent.uri(), forgetful.uri()}, 60s, 60s),
+                ElementsAre(HasSubstr(forgetful.uri())));
+    EXPECT_THAT(ttl_warnings({sentinel_uri({sentinel.place()})}, 60s, 60s), testing::SizeIs(1));
+}
+
+std::vector<std::string> thread_warnings(const std::function<void(Redlock&)>& use) {
+    const RedisServer server;
+    const Warnings log;
+    {
+        Redlock locks{server.uri(), log.added_to(patient())};
+        use(locks);
+    }
+    return log.at_end("a thread");
+}
+
+TEST(Misuse, a_thread_that_waits_for_its_own_name_gets_one_warning) {
+    const auto lines = thread_warnings([](Redlock& locks) {
+        const auto nest = [&](const Resources& held, const Resources& wanted, bool enters) {
+            Mutex outer{locks, held};
+            Mutex inner{locks, wanted};
+            const std::lock_guard guard{outer};
+            for (int i = 0; i < 2; ++i)
+                EXPECT_EQ(std::unique_lock(inner, enters ? 20s : 1ms).owns_lock(), enters);
+        };
+        nest("same", "same", false);
+        nest({"a", "listed"}, {"listed", "z"}, false);
+        nest(shared("read"), "read", false);
+        nest("written", shared("written"), false);
+        nest(one_of("pool", 1), one_of("pool", 1), false);
+        nest(one_of("roomy", 2), one_of("roomy", 2), true);
+        nest(shared("both"), shared("both"), true);
+        nest("one", "another", true);
+    });
+    EXPECT_THAT(lines, ElementsAre(HasSubstr("waits for 'same'"), HasSubstr("'listed'"), HasSubstr("'read'"),
+                                   HasSubstr("'written'"), HasSubstr("'pool'")));
+}
+
+TEST(Misuse, a_thread_that_does_not_wait_for_itself_gets_no_warning) {
+    const auto lines = thread_warnings([](Redlock& locks) {
+        Mutex{locks, "name"}.lock();  // it is destroyed while locked
+        Mutex first{locks, "name"};
+        SharedMutex second{locks, "name"};
+        { const std::shared_lock reader{second}; }
+        const std::lock_guard guard{first};
+        EXPECT_FALSE(second.try_lock());
+        std::thread{[&] { EXPECT_FALSE(second.try_lock_for(1ms)); }}.join();
+        EXPECT_TRUE(first.held().unlock());
+        const std::lock_guard writer{second};
+    });
+    EXPECT_THAT(lines, IsEmpty());
+}
+
+TEST(Misuse, an_unlock_without_the_lock_warns_and_releases_nothing) {
+    const auto lines = thread_warnings([](Redlock& locks) {
+        SharedMutex mutex{locks, "catalog"};
+        mutex.lock_shared();
+        std::thread{[&] { mutex.unlock_shared(); }}.join();
+        mutex.unlock();
+        EXPECT_TRUE(mutex.held().owns_lock());
+    });
+    EXPECT_THAT(lines,
+                ElementsAre(HasSubstr("unlock_shared() on 'catalog'"), HasSubstr("unlock() on 'catalog'")));
+}
+
+}  // namespace
+}  // namespace redlock::test
