@@ -5,6 +5,7 @@
 #pragma once
 
 #include "redlock/detail/base/fork.hpp"
+#include "redlock/detail/base/system_errors.hpp"
 #include "redlock/version.hpp"  // first: it says what the compiler lacks
 
 #if !defined(REDLOCK_BOOST_ASIO) && !__has_include(<asio/version.hpp>)
@@ -258,7 +259,7 @@ class Operation {
         try {
             return redlock::detail::take_from<T>(*call_);
         } catch (const std::exception& error) {
-            return Failure{errc::unknown, error.what()};
+            return Failure{errc::unknown, std::string{redlock::detail::words_for(error)}};
         } catch (...) {
             return Failure{errc::unknown, "an exception that is not a std::exception"};
         }

@@ -8,7 +8,6 @@
 #include <functional>
 #include <iostream>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include <CLI/CLI.hpp>
@@ -50,13 +49,11 @@ std::string missing_subcommand(const CLI::App& app) {
 
 /// Reports an error in the form that the subcommand promises, and returns the exit status. It looks at the
 /// words of the command line too, because the parser may have stopped early.
-int fail(const CLI::App& app, const std::vector<std::string>& words, std::string reason) {
+int fail(const CLI::App& app, const std::vector<std::string>& words, const std::string& reason) {
     const auto has = [&](const char* word) { return std::ranges::find(words, word) != words.end(); };
     const auto is = [&](const char* name) {
         return app.get_subcommands().empty() ? has(name) : app.got_subcommand(name);
     };
-    constexpr std::string_view prefix = "redlock: ";
-    if (reason.starts_with(prefix)) reason.erase(0, prefix.size());
     int status = failed;
     if (is("check")) {
         status = check_unknown(reason, has("--json"));
@@ -103,7 +100,7 @@ int parse_and_do(int argc, char** argv) {
         const bool lacks_subcommand = error.get_name() == "RequiredError" && app.get_subcommands().empty();
         return fail(app, words, (lacks_subcommand ? missing_subcommand(app) : error.what()) + "; see --help");
     } catch (const std::exception& error) {
-        return fail(app, words, in_our_words(error.what()));
+        return fail(app, words, in_our_words(message_of(error)));
     }
 }
 

@@ -90,7 +90,9 @@ namespace redlock { inline namespace v0_6 { namespace detail {
         return Failure{errc::invalid_argument, "the connection is non-blocking, but must be blocking"};
     }
     hiredis::ReplyPtr reply = ask(connection, arguments);
-    if (!reply) return Failure{errc::unknown, connection.errstr};
+    if (!reply)
+        return Failure{errc::unknown,
+                       std::string{"the connection to the fenced server failed: "} + connection.errstr};
     const std::string_view node_text = hiredis::text_of(*reply);
     if (reply->type == REDIS_REPLY_STATUS && node_text == "QUEUED") return refuse_transaction(connection);
     if (is_rounded(*reply)) {

@@ -9,10 +9,12 @@
 #include <stop_token>
 #include <string>
 #include <string_view>
+#include <system_error>
 #include <thread>
 #include <utility>
 #include <vector>
 
+#include <redlock/detail/base/system_errors.hpp>
 #include <redlock/detail/protocol/lock_spec.hpp>
 
 #include "reports/holder.hpp"
@@ -235,10 +237,15 @@ std::variant<redlock::Lock, NoLock> acquire(redlock::Redlock& locks, const RunSe
     std::packaged_task<LockResult(const std::stop_token&)> task{
         [&](const std::stop_token& stop) { return lock(locks, how, stop, notices); }};
     std::future<LockResult> pending = task.get_future();
-    const std::jthread waiter{[&](const std::stop_token& stop) {
-        task(stop);
-        Signals::wake();
-    }};
+    std::jthread waiter;
+    try {
+        waiter = std::jthread{[&](const std::stop_token& stop) {
+            task(stop);
+            Signals::wake();
+        }};
+    } catch (const std::system_error& error) {
+        redlock::detail::throw_cannot_start(error.code().value(), "the thread that waits for the lock");
+    }
 
     HolderReporter holders{locks, how, pending, notices, is_verbose};
     const std::vector<std::string> keys = keys_of(how);

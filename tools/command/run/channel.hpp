@@ -9,6 +9,7 @@
 #include <cerrno>
 #include <optional>
 
+#include <redlock/detail/base/system_errors.hpp>
 #include <redlock/detail/platform/descriptor.hpp>
 
 namespace command {
@@ -34,13 +35,15 @@ struct Channel {
 
     [[nodiscard]] static Channel open() {
         std::array<int, 2> ends{};
-        checked(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()), "cannot open a socket");
+        checked(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()),
+                "cannot open a socket to a child process");
         return {Descriptor{ends[0]}, Descriptor{ends[1]}};
     }
 
-    /// Forks, and closes the other side's end in both processes.
-    [[nodiscard]] pid_t fork() {
-        const pid_t pid = checked(::fork(), "cannot start a process");
+    /// Forks, and closes the other side's end in both processes. An error calls the child `name`.
+    [[nodiscard]] pid_t fork(const char* name) {
+        const pid_t pid = ::fork();
+        if (pid < 0) redlock::detail::throw_cannot_start(errno, name);
         (pid == 0 ? parent : child) = Descriptor{};
         return pid;
     }

@@ -54,7 +54,7 @@ class Witness {
     }
 
     Channel channel_ = Channel::open();
-    pid_t pid_ = channel_.fork();
+    pid_t pid_ = channel_.fork("the process lock-witness");
 };
 
 /// Returns whether the signal went to the whole process group.
@@ -124,7 +124,7 @@ Exit run_keeper(const std::function<Exit(const Front&)>& keep) {
     ::prctl(PR_SET_CHILD_SUBREAPER, 1);
 
     Channel result = Channel::open();
-    const pid_t keeper = result.fork();
+    const pid_t keeper = result.fork("the process lock-keeper");
     if (keeper == 0) {
         ::prctl(PR_SET_PDEATHSIG, SIGCONT);  // wakes even a stopped keeper
         rename_this_process("lock-keeper");  // pkill -9 redlock must leave it to end the job

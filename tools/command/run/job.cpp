@@ -58,7 +58,8 @@ Job::Job(std::vector<std::string> words, std::vector<std::string> variables, con
     const std::vector<char*> arguments = pointers_to(words);
     const std::vector<char*> environment = pointers_to(variables);
     ::prctl(PR_SET_CHILD_SUBREAPER, 1);
-    pid_ = channel_.fork();  // NOLINT(cppcoreguidelines-prefer-member-initializer): needs the above
+    // NOLINTNEXTLINE(cppcoreguidelines-prefer-member-initializer): needs the above
+    pid_ = channel_.fork("the process of the command");
     if (pid_ == 0) {
         // The parent has threads, so only async-signal-safe calls are allowed here.
         ::prctl(PR_SET_PDEATHSIG, SIGKILL);

@@ -57,7 +57,7 @@ struct ClockWarner final : redlock::Observer {
 void write_metrics(const RunSettings& how, const RunRecord& record, Notices& notices) try {
     if (!how.metrics_file.empty()) write_textfile(how.metrics_file, record);
 } catch (const std::exception& error) {
-    notices.add(error.what());
+    notices.add(message_of(error));
 }
 
 Exit report_error(const std::exception& error, const RunSettings& how, RunRecord record) {

@@ -38,7 +38,7 @@ int block_and_open(sigset_t& before) noexcept {
 
 }  // namespace
 
-Signals::Signals() : fd_{checked(block_and_open(before_), "cannot open a file descriptor")} {}
+Signals::Signals() : fd_{checked(block_and_open(before_), "cannot open a file descriptor for signals")} {}
 
 void Signals::wait(Clock::time_point deadline) const noexcept {
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - Clock::now());

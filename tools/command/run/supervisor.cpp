@@ -3,11 +3,11 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <system_error>
 #include <utility>
 #include <vector>
 
 #include <redlock/detail/base/format.hpp>
+#include <redlock/detail/base/system_errors.hpp>
 
 namespace command {
 namespace {
@@ -29,7 +29,7 @@ std::vector<std::string> variables_for(const redlock::Lock& lock) {
 
 std::string exec_failure(const std::vector<std::string>& words, int error) {
     const std::string& program = words.front();
-    if (error != ENOENT) return program + ": cannot execute: " + std::generic_category().message(error);
+    if (error != ENOENT) return program + ": cannot execute: " + redlock::detail::words_for_error(error);
     if (program.find('/') != std::string::npos && ::access(program.c_str(), F_OK) == 0) {
         return program + ": its interpreter is missing; check the #! line and its line ending";
     }

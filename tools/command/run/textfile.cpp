@@ -21,11 +21,11 @@
 #include <sstream>
 #include <stdexcept>
 #include <string_view>
-#include <system_error>
 #include <thread>
 #include <utility>
 
 #include <redlock/detail/base/format.hpp>
+#include <redlock/detail/base/system_errors.hpp>
 
 namespace command {
 namespace {
@@ -158,9 +158,7 @@ std::string render(const Samples& samples) {
     return text.str();
 }
 
-[[noreturn]] void throw_errno(const char* what) {
-    throw std::system_error{errno, std::generic_category(), what};
-}
+[[noreturn]] void throw_errno(const char* what) { redlock::detail::throw_system_error(errno, what); }
 
 File adopt(int fd, const char* mode, const char* what) {
     if (fd < 0) throw_errno(what);
@@ -223,7 +221,7 @@ void replace_file(const Path& path, const std::string& text) {
         std::fclose(file.release()) != 0 || std::rename(temporary.c_str(), path.c_str()) != 0) {
         const int cause = errno;
         ::unlink(temporary.c_str());
-        throw std::system_error{cause, std::generic_category(), "cannot replace it"};
+        redlock::detail::throw_system_error(cause, "cannot replace it");
     }
 }
 
@@ -235,9 +233,9 @@ void write_textfile(const std::string& path, const RunRecord& record) {
         Samples samples = parse(read_all(locked), path);
         merge(samples, path, record);
         replace_file(path, render(samples));
-    } catch (const std::runtime_error& error) {
+    } catch (const std::exception& error) {
         throw std::runtime_error{"no metrics written to '" + redlock::detail::printable(path) +
-                                 "': " + error.what()};
+                                 "': " + std::string{redlock::detail::words_for(error)}};
     }
 }
 

@@ -9,8 +9,9 @@
 #include <cstdio>
 #include <cstdlib>
 #include <memory>
-#include <system_error>
 #include <utility>
+
+#include <redlock/detail/base/system_errors.hpp>
 
 namespace command {
 namespace {
@@ -28,7 +29,7 @@ std::runtime_error unreadable(const std::string& source, const std::string& path
         return std::runtime_error{source + ": no such file"};
     }
     return std::runtime_error{source + ": '" + path +
-                              "' cannot be read: " + std::generic_category().message(error)};
+                              "' cannot be read: " + redlock::detail::words_for_error(error)};
 }
 
 /// If the text is UTF-16, returns the index of the high byte within a code unit.

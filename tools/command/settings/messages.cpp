@@ -12,6 +12,7 @@
 #include <utility>
 
 #include <redlock/detail/base/format.hpp>
+#include <redlock/detail/base/system_errors.hpp>
 
 #include "settings/settings.hpp"
 
@@ -105,11 +106,7 @@ std::string in_our_words(std::string_view text) {
     return ours;
 }
 
-std::string message_of(const std::exception& error) {
-    constexpr std::string_view prefix = "redlock: ";
-    const std::string_view text = error.what();
-    return std::string{text.substr(text.starts_with(prefix) ? prefix.size() : 0)};
-}
+std::string message_of(const std::exception& error) { return std::string{redlock::detail::words_for(error)}; }
 
 void say_error(const std::exception& error) { say(message_of(error)); }
 

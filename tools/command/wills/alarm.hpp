@@ -30,7 +30,8 @@ class Alarm {
         ::sigemptyset(&ending);
         for (const int signal : {SIGTERM, SIGINT}) ::sigaddset(&ending, signal);
         ::sigprocmask(SIG_BLOCK, &ending, nullptr);
-        signals_ = Descriptor{redlock::detail::checked(::signalfd(-1, &ending, SFD_CLOEXEC), "signalfd")};
+        signals_ = Descriptor{redlock::detail::checked(::signalfd(-1, &ending, SFD_CLOEXEC),
+                                                       "cannot open a file descriptor for signals")};
     }
 
     [[nodiscard]] bool is_prompt() const noexcept { return events_.get() >= 0; }

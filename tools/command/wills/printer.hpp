@@ -9,8 +9,11 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <system_error>
 #include <thread>
 #include <utility>
+
+#include <redlock/detail/base/system_errors.hpp>
 
 #include "settings/settings.hpp"
 
@@ -20,7 +23,13 @@ namespace command {
 class Printer {
    public:
     /// A watcher drops lines if too many wait, and waits only briefly for them at its end.
-    explicit Printer(bool may_drop) : may_drop_{may_drop} { std::thread{print_all, queue_}.detach(); }
+    explicit Printer(bool may_drop) : may_drop_{may_drop} {
+        try {
+            std::thread{print_all, queue_}.detach();
+        } catch (const std::system_error& error) {
+            redlock::detail::throw_cannot_start(error.code().value(), "the thread that prints");
+        }
+    }
     Printer(const Printer&) = delete;
     Printer& operator=(const Printer&) = delete;
     ~Printer() {

@@ -8,8 +8,11 @@
 #include <condition_variable>
 #include <functional>
 #include <mutex>
+#include <system_error>
 #include <thread>
 #include <utility>
+
+#include "redlock/detail/base/system_errors.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
@@ -32,22 +35,26 @@ class SignalsBlocked {
     sigset_t before_{};
 };
 
-/// Throws std::system_error if the system cannot create a thread.
-[[nodiscard]] inline std::thread start_thread(std::function<void()> work) {
+/// Throws std::system_error if the system cannot create a thread. Give a `name` if a user may see that error.
+[[nodiscard]] inline std::thread start_thread(std::function<void()> work, const char* name = "a thread") try {
     const SignalsBlocked blocked;
     return std::thread{std::move(work)};
+} catch (const std::system_error& error) {
+    throw_cannot_start(error.code().value(), name);
 }
 
 /// A thread that ends before its Redlock does, and that may run a user's code. Thread-safe.
 class OwnedThread {
    public:
     /// Call it once. Throws like start_thread().
-    void start(const std::function<void()>& work) {
+    void start(const std::function<void()>& work, const char* name) {
         const std::lock_guard lock{mutex_};
-        thread_ = start_thread([this, work] {
-            work();
-            move_to(State::ended);
-        });
+        thread_ = start_thread(
+            [this, work] {
+                work();
+                move_to(State::ended);
+            },
+            name);
         state_ = State::running;
     }
 

@@ -134,7 +134,7 @@ class BackgroundThread final {
 
     void start_running() {
         REDLOCK_ASSERT(is_locked(mutex_) && !has_started_);
-        thread_.start([this] { run(); });
+        thread_.start([this] { run(); }, "the thread that renews and watches locks");
         has_started_ = true;
     }
 

@@ -6,16 +6,15 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <system_error>
 #include <utility>
 
-#include "redlock/version.hpp"
+#include "redlock/detail/base/system_errors.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Returns the result of a system call. If it is negative, throws std::system_error with the text `what`.
 inline int checked(int result, const char* what) {
-    if (result < 0) throw std::system_error{errno, std::generic_category(), what};
+    if (result < 0) throw_system_error(errno, what);
     return result;
 }
 

@@ -55,7 +55,8 @@ class WakeUp {
     }
 
    private:
-    Descriptor counter_{checked(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), "redlock: eventfd")};
+    Descriptor counter_{
+        checked(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), "redlock: cannot open an eventfd to wake its I/O")};
 };
 
 /// One descriptor that stands for all of a transport's sockets and timers, for the application's event loop.
@@ -135,9 +136,10 @@ class OuterHandle {
 
     std::mutex mutex_;  ///< the driver closes sockets, and another thread may call watch()
     WakeUp signal_;
-    Descriptor epoll_{checked(::epoll_create1(EPOLL_CLOEXEC), "redlock: epoll")};
-    Descriptor timer_{
-        checked(::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK), "redlock: timerfd")};
+    Descriptor epoll_{checked(::epoll_create1(EPOLL_CLOEXEC),
+                              "redlock: cannot open an epoll descriptor for an event loop")};
+    Descriptor timer_{checked(::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK),
+                              "redlock: cannot open a timerfd for an event loop")};
     std::vector<Watched> watched_;
     std::optional<SteadyTime> set_for_;  ///< when the timer fires
 };

@@ -39,7 +39,7 @@ class WakeUp {
    public:
     WakeUp() {
         std::array<int, 2> ends{};
-        checked(::pipe(ends.data()), "redlock: pipe");
+        checked(::pipe(ends.data()), "redlock: cannot open a pipe to wake its I/O");
         reader_ = Descriptor::nonblocking(ends[0]);
         writer_ = Descriptor::nonblocking(ends[1]);
     }
@@ -144,7 +144,8 @@ class OuterHandle {
     bool is_signalled_ = false;
     bool has_fired_ = false;
     bool is_closed_ = false;
-    std::thread thread_ = start_thread([this] { run(); });  // last, because it uses the other members
+    // Last, because it uses the other members.
+    std::thread thread_ = start_thread([this] { run(); }, "the thread that wakes an event loop");
 };
 
 }}}}  // namespace redlock::detail::on_posix

@@ -36,7 +36,7 @@ class SocketServer {
    public:
     explicit SocketServer(std::string path) : path_{std::move(path)}, model_{path_, LeaseClock::wall_us()} {
         listen();
-        thread_ = start_thread([this] { run(); });
+        thread_ = start_thread([this] { run(); }, "the thread of a test node");
     }
     SocketServer(const SocketServer&) = delete;
     SocketServer& operator=(const SocketServer&) = delete;
@@ -101,12 +101,12 @@ class SocketServer {
         sockaddr_un address{};
         address.sun_family = AF_UNIX;
         path_.copy(address.sun_path, sizeof address.sun_path - 1);
-        Descriptor socket =
-            Descriptor::nonblocking(checked(::socket(AF_UNIX, SOCK_STREAM, 0), "redlock::testing: socket"));
+        const std::string what = "redlock::testing: cannot listen on the socket " + path_;
+        Descriptor socket = Descriptor::nonblocking(checked(::socket(AF_UNIX, SOCK_STREAM, 0), what.c_str()));
         ::unlink(path_.c_str());
         checked(::bind(socket.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address),
-                "redlock::testing: bind");
-        checked(::listen(socket.get(), SOMAXCONN), "redlock::testing: listen");
+                what.c_str());
+        checked(::listen(socket.get(), SOMAXCONN), what.c_str());
         listener_ = std::move(socket);
     }
 

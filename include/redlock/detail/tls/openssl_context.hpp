@@ -30,6 +30,7 @@
 #include <utility>
 
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/system_errors.hpp"
 #include "redlock/detail/tls/openssl.hpp"
 #include "redlock/detail/tls/shown_path.hpp"
 #include "redlock/tls/options.hpp"
@@ -214,7 +215,7 @@ class OpensslContextLoader {
             fail(field, path, "which is not a regular file");
         }
         if (::faccessat(AT_FDCWD, path.c_str(), R_OK, AT_EACCESS) != 0) {
-            fail(field, path, joined({"which cannot be read: ", std::strerror(errno)}));
+            fail(field, path, joined({"which cannot be read: ", words_for_error(errno)}));
         }
     }
 
@@ -244,7 +245,7 @@ class OpensslContextLoader {
         }
         if (!error && has_certificate) return;
         fail("ca_directory", options_.ca_directory,
-             error ? joined({"which cannot be read: ", error.message()})
+             error ? joined({"which cannot be read: ", words_for_error(error.value())})
                    : "which has no certificate with a name from `openssl rehash`");
     }
 

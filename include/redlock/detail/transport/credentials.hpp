@@ -15,6 +15,7 @@
 #include "redlock/detail/base/detached.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/scrub.hpp"
+#include "redlock/detail/base/system_errors.hpp"
 #include "redlock/detail/base/threads.hpp"
 #include "redlock/detail/transport/awaited.hpp"
 #include "redlock/detail/transport/system.hpp"
@@ -50,7 +51,7 @@ struct CredentialsAnswer {
         answer.credentials = credentials(endpoint);
         answer.error = problem_with(answer.credentials);
     } catch (const std::exception& error) {
-        answer.error = error.what();
+        answer.error = words_for(error);
         if (answer.error.empty()) answer.error = "an exception without a message";
     } catch (...) {
         answer.error = "an exception that is not a std::exception";
@@ -73,9 +74,10 @@ using CredentialsCall = Awaited<CredentialsAnswer>;
     };
     try {
         detach_thread(start_thread(
-            [call, credentials, endpoint, end] { end(*call, call_credentials(credentials, endpoint)); }));
+            [call, credentials, endpoint, end] { end(*call, call_credentials(credentials, endpoint)); },
+            "a thread for the call"));
     } catch (const std::exception& error) {
-        end(*call, {{}, joined({"could not start a thread for the call: ", error.what()}), {}});
+        end(*call, {{}, std::string{words_for(error)}, {}});
     }
     return call;
 }

@@ -17,9 +17,9 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <system_error>
 #include <vector>
 
+#include "redlock/detail/base/system_errors.hpp"
 #include "redlock/detail/platform/descriptor.hpp"
 #include "redlock/detail/platform/platform.hpp"
 #include "redlock/detail/platform/sockets.hpp"
@@ -124,7 +124,9 @@ class Socket final : public ByteStream {
         }
         if (context->err != 0) {
             errno_ = errno;
-            error_ = context->errstr;
+            const bool is_our_limit = *limit_behind(errno_) != '\0';
+            error_ = is_our_limit ? joined({"this process cannot open a socket: ", words_for_error(errno_)})
+                                  : context->errstr;
             redisFree(context);
             return;
         }
@@ -187,7 +189,7 @@ struct OperatingSystem {
 
     static void random(std::span<unsigned char> bytes) {
         if (::getentropy(bytes.data(), bytes.size()) != 0) {
-            throw std::system_error{errno, std::generic_category(), "redlock: getentropy"};
+            throw_system_error(errno, "redlock: getentropy() gives no random bytes for a token");
         }
     }
 

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <cerrno>
 #include <cstddef>
 #include <exception>
 #include <memory>
@@ -21,6 +22,7 @@
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/base/system_errors.hpp"
 #include "redlock/detail/base/threads.hpp"
 #include "redlock/detail/platform/ip_address.hpp"
 #include "redlock/detail/transport/awaited.hpp"
@@ -67,14 +69,16 @@ class Lookups {
         auto state = std::make_shared<LookupState>(host);
         in_progress_.push_back(state);
         try {
-            detach_thread(start_thread([this, state] {
-                LookupOutcome outcome = ask(state->host());
-                forget(state);
-                state->end(std::move(outcome));
-            }));
+            detach_thread(start_thread(
+                [this, state] {
+                    LookupOutcome outcome = ask(state->host());
+                    forget(state);
+                    state->end(std::move(outcome));
+                },
+                "a thread for the lookup"));
         } catch (const std::exception& error) {
             erase(state);
-            state->end({{}, joined({"could not start a thread for the lookup: ", error.what()}), true});
+            state->end({{}, std::string{words_for(error)}, true});
         }
         return state;
     }
@@ -100,6 +104,7 @@ class Lookups {
         hints.ai_socktype = SOCK_STREAM;
         addrinfo* list = nullptr;
         const int error = ::getaddrinfo(host.c_str(), nullptr, &hints, &list);
+        if (error == EAI_SYSTEM) return {{}, words_for_error(errno), true};
         LookupOutcome outcome;
         for (const addrinfo* entry = list; entry != nullptr; entry = entry->ai_next) {
             std::array<char, NI_MAXHOST> text{};
@@ -111,7 +116,7 @@ class Lookups {
         if (list != nullptr) ::freeaddrinfo(list);
         if (!outcome.addresses.empty()) return outcome;
         outcome.error = error != 0 ? ::gai_strerror(error) : "no address";
-        outcome.is_transient = error == EAI_AGAIN || error == EAI_SYSTEM || error == EAI_MEMORY;
+        outcome.is_transient = error == EAI_AGAIN || error == EAI_MEMORY;
         return outcome;
     } catch (const std::bad_alloc&) {
         return {{}, "out of memory", true};

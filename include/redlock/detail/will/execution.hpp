@@ -17,6 +17,7 @@
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/base/system_errors.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/backlog_shares.hpp"

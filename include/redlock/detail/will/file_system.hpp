@@ -23,6 +23,7 @@
 
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/hash.hpp"
+#include "redlock/detail/base/system_errors.hpp"
 #include "redlock/detail/platform/descriptor.hpp"
 #include "redlock/detail/will/format.hpp"
 
@@ -31,8 +32,6 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 [[nodiscard]] inline std::string path_in_quotes(const std::filesystem::path& path) {
     return joined({"'", printable(path.native()), "'"});
 }
-
-[[nodiscard]] inline std::string words_for_error(int error) { return std::generic_category().message(error); }
 
 /// Reads until the end of the file, but at most `most` bytes. Returns nothing, with errno set, on an error.
 [[nodiscard]] inline std::optional<std::string> read_up_to(const Descriptor& file, std::size_t most) {
@@ -55,7 +54,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     const std::optional<std::string> id = file.get() < 0 ? std::nullopt : read_up_to(file, 64);
     if (id && !id->empty()) return hash_of(*id);
     const int error = id ? EIO : errno;
-    throw std::system_error{error, std::generic_category(), joined({"redlock: a will needs ", path})};
+    throw_system_error(error, joined({"redlock: a will needs ", path}));
 }
 
 [[nodiscard]] inline FileIdentity identity_of(const struct stat& about, std::uint64_t boot) noexcept {

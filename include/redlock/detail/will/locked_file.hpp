@@ -17,9 +17,9 @@
 #include <memory>
 #include <span>
 #include <string_view>
-#include <system_error>
 
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/system_errors.hpp"
 #include "redlock/detail/platform/descriptor.hpp"
 #include "redlock/detail/will/file_system.hpp"
 #include "redlock/detail/will/format.hpp"
@@ -37,9 +37,8 @@ class LockedFile {
         const auto check = [&](bool has_worked) {
             if (has_worked) return;
             const int error = errno;
-            throw std::system_error{error, std::generic_category(),
-                                    joined({"redlock: cannot create a will of ", size_, " bytes in ",
-                                            path_in_quotes(directory)})};
+            throw_system_error(error, joined({"redlock: cannot create a will of ", size_, " bytes in ",
+                                              path_in_quotes(directory)}));
         };
         const auto link_to = [](const Descriptor& file) {
             return joined({"/proc/thread-self/fd/", file.get()});
@@ -102,8 +101,7 @@ class LockedFile {
     void write(std::uint32_t number, const WillSlot& content) {
         if (write_block(number, bytes_of(content))) return;
         const int error = errno;
-        throw std::system_error{error, std::generic_category(),
-                                joined({"redlock: cannot write to ", path_in_quotes(path_)})};
+        throw_system_error(error, joined({"redlock: cannot write to ", path_in_quotes(path_)}));
     }
 
     /// Returns false if an executor would not find the whole file.

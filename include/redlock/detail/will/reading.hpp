@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/system_errors.hpp"
 #include "redlock/detail/platform/descriptor.hpp"
 #include "redlock/detail/will/file_system.hpp"
 #include "redlock/detail/will/format.hpp"
@@ -52,8 +53,8 @@ struct FoundWill {
         if (at->path().native().ends_with(will_ending)) paths.push_back(at->path());
     }
     if (error) {
-        return Failure{errc::invalid_argument,
-                       joined({path_in_quotes(directory), " cannot be read: ", error.message()})};
+        return Failure{errc::invalid_argument, joined({path_in_quotes(directory),
+                                                       " cannot be read: ", words_for_error(error.value())})};
     }
     std::sort(paths.begin(), paths.end());
     return paths;

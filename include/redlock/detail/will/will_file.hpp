@@ -15,6 +15,7 @@
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/fork.hpp"
+#include "redlock/detail/base/system_errors.hpp"
 #include "redlock/detail/base/threads.hpp"
 #include "redlock/detail/lock/will_entry.hpp"
 #include "redlock/detail/nodes/event_queue.hpp"
@@ -140,7 +141,7 @@ class WillFile final : public WillWriter {
         } catch (const std::exception& error) {
             exchange_file(nullptr);
             if (!std::exchange(is_missing_, true))
-                report_will(events_.get(), WillEvent::Kind::missing, directory_, error.what());
+                report_will(events_.get(), WillEvent::Kind::missing, directory_, words_for(error));
         }
     }
 
