@@ -156,9 +156,17 @@ struct CheckReport {
     return "unspecified";
 }
 
+namespace detail {
+
+/// Describes the first of `findings` for each code, on one line: "unreachable: redis://a: Connection
+/// refused".
+[[nodiscard]] std::string causes_among(const std::vector<Finding>& findings, const CheckReport& report);
+
+}  // namespace detail
+
 /// Formats the report for people: each node, then each finding with its reason and remedy, once for all
-/// nodes that have it. The text is printable, ends with a newline, and contains no passwords, user names or
-/// tokens.
+/// nodes that have it. If the nodes are not fit, a first line names the worst findings. The text is
+/// printable, ends with a newline, and contains no passwords, user names or tokens.
 [[nodiscard]] std::string to_string(const CheckReport& report);
 
 /// Formats the report as a one-line UTF-8 JSON object with the keys "fit", "worst", "nodes" and "findings".

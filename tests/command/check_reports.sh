@@ -27,20 +27,22 @@ expect 1 '"fit":false' check --json orders/42
 everywhere config set appendonly yes appendfsync always
 verdict 0 'OK: 3 of 3 nodes can vote'
 said 'nothing found'
-verdict 2 'CRITICAL: 0 of 3 nodes can vote, but a lock needs 2' --quarantine 1h
+verdict 2 'CRITICAL: 0 of 3 nodes can vote, but a lock needs 2; quarantined: .+' --quarantine 1h
 said ' s more'
-verdict 1 'WARNING: 3 of 5 nodes can vote' --nodes "$REDLOCK_NODES,$two_dead"
+verdict 1 'WARNING: 3 of 5 nodes can vote; unreachable: .*none.sock and .*no.sock: No such file.*' --nodes "$REDLOCK_NODES,$two_dead"
 said 'error unreachable'
+never_said 'not fit'
+as_user verdict 2 'CRITICAL: 0 of 3 nodes can vote, but a lock needs 2; login_refused: all 3 nodes: .*WRONGPASS.*'
 expect_json 1 "(j['has_quorum'], j['voters'], j['quorum']) == (True, 3, 3)" --nodes "$REDLOCK_NODES,$two_dead" check --json
 expect_json 2 "(j['has_quorum'], j['voters'], j['quorum']) == (False, 1, 2)" --nodes "$no_quorum" check --json
 on 1 config set maxmemory 100mb maxmemory-policy allkeys-lru
 verdict 2 'CRITICAL: 3 of 3 nodes can vote; found evicts'
 on 1 config set maxmemory 0 min-replicas-to-write 1
-verdict 1 'WARNING: 2 of 3 nodes can vote'
+verdict 1 'WARNING: 2 of 3 nodes can vote; writes_refused: .*node1.sock: .+'
 everywhere acl setuser locks on '>secret' '~orders/*' '~{orders/*' '&*' +@all
-as_user verdict 1 'WARNING: 2 of 3 nodes can vote; give a NAME to test writes'
+as_user verdict 1 'WARNING: 2 of 3 nodes can vote; writes_refused: .+; give a NAME to test writes'
 on 1 config set min-replicas-to-write 0 maxmemory-policy noeviction maxmemory 1
-as_user verdict 1 'WARNING: 2 of 3 nodes can vote; found memory_nearly_full; give a NAME to test writes'
+as_user verdict 1 'WARNING: 2 of 3 nodes can vote; writes_refused: .+; found memory_nearly_full; give a NAME to test writes'
 on 1 config set maxmemory 0
 as_user verdict 0 'OK: 3 of 3 nodes can vote; give a NAME to test writes'
 on 1 acl setuser locks '-client|kill'

@@ -293,6 +293,18 @@ TEST_F(Findings, The_text_gives_a_remedy_once_for_all_nodes) {
     EXPECT_EQ(report().findings.size(), 3U);
 }
 
+TEST(CheckTexts, begin_with_each_kind_of_the_worst_findings) {
+    CheckReport report;
+    report.nodes.resize(3);
+    report.findings = {{Severity::warning, Code::node_count, {}, "", "even", "", ""},
+                       {Severity::error, Code::login_refused, 0, "a", "WRONGPASS", "", ""},
+                       {Severity::error, Code::unreachable, 1, "b", "no route", "", ""},
+                       {Severity::error, Code::login_refused, 2, "c", "WRONGPASS", "", ""}};
+    EXPECT_THAT(
+        to_string(report),
+        testing::StartsWith("not fit: login_refused: a and c: WRONGPASS; unreachable: b: no route\n"));
+}
+
 TEST(Denials, are_recognized_for_every_version) {
     using detail::Denial;
     const auto is = [](const char* error) { return detail::denial_of(error); };
@@ -329,6 +341,7 @@ TEST(CheckTexts, are_printable_and_escaped) {
     std::ostringstream out;
     out << report;
     EXPECT_EQ(out.str(),
+              "not fit: writes_refused: redis://b: a\\xff\"b\\x0a\n"
               "redis://a: Redis 7\"\\\\x01\\x0a, 1.23 ms, clock +0 ms from ours\n"
               "redis://b: not usable, see below\n"
               "error writes_refused: redis://b: a\\xff\"b\\x0a\n  why: because\n  set: this\n");

@@ -11,6 +11,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include <redlock/detail/base/format.hpp>
 #include <redlock/detail/protocol/quorum.hpp>
@@ -51,7 +52,13 @@ std::size_t voters_in(const redlock::CheckReport& report) {
     return report.nodes.size() - without_vote.size();
 }
 
-/// Names the findings that the number of voters does not show.
+std::string why_votes_are_missing(const redlock::CheckReport& report) {
+    std::vector<Finding> causes = report.findings;
+    std::erase_if(causes, [](const Finding& finding) { return !costs_vote(finding); });
+    return causes.empty() ? "" : "; " + redlock::detail::causes_among(causes, report);
+}
+
+/// Names the findings that cost no vote.
 std::string other_findings(const redlock::CheckReport& report) {
     std::set<std::string_view> codes;
     for (const Finding& finding : report.findings) {
@@ -115,10 +122,10 @@ Verdict verdict_on(redlock::Redlock& locks, const std::string& name) {
     if (voters < quorum || std::ranges::any_of(report.findings, endangers_exclusion)) status = critical;
     const bool has_other_list =
         std::ranges::count(report.findings, Finding::Code::other_list, &Finding::code) > 0;
-    summary =
-        joined({has_other_list ? "another list of nodes is in use; " : "", voters, " of ",
-                report.nodes.size(), " nodes can vote",
-                voters < quorum ? joined({", but a lock needs ", quorum}) : "", other_findings(report)});
+    summary = joined({has_other_list ? "another list of nodes is in use; " : "", voters, " of ",
+                      report.nodes.size(), " nodes can vote",
+                      voters < quorum ? joined({", but a lock needs ", quorum}) : "",
+                      why_votes_are_missing(report), other_findings(report)});
     return verdict;
 }
 
@@ -127,7 +134,8 @@ int print(const Verdict& verdict, bool is_json) {
     if (is_json) {
         std::cout << json::merged(to_json(report), verdict_json(status, summary, voters, quorum)) << '\n';
     } else {
-        const std::string details = to_string(report);
+        std::string details = to_string(report);
+        if (!report.is_fit()) details.erase(0, details.find('\n') + 1);  // our headline replaces that line
         std::cout << headline(status, summary)
                   << (::isatty(STDOUT_FILENO) == 1 ? details : without_bars(details));
     }

@@ -105,12 +105,32 @@ template <class List>
     return joined({lines, "  why: ", printable(first.why), "\n  set: ", printable(first.remedy), "\n"});
 }
 
+REDLOCK_INLINE std::string causes_among(const std::vector<Finding>& findings, const CheckReport& report) {
+    std::string causes;
+    std::vector<std::string_view> shown;
+    for (const Finding& finding : findings) {
+        const std::string_view code = to_string(finding.code);
+        if (std::count(shown.begin(), shown.end(), code) > 0) continue;
+        shown.push_back(code);
+        causes += joined({causes.empty() ? "" : "; ", code, ": ", nodes_with(finding, report), finding.what});
+    }
+    return printable(causes);
+}
+
 }}}  // namespace redlock::detail
 
 namespace redlock { inline namespace v0_6 {
 
 REDLOCK_INLINE std::string to_string(const CheckReport& report) {
     std::string text;
+    if (!report.is_fit()) {
+        const auto severity = report.worst();
+        std::vector<Finding> worst;
+        for (const Finding& finding : report.findings) {
+            if (finding.severity == severity) worst.push_back(finding);
+        }
+        text = detail::joined({"not fit: ", detail::causes_among(worst, report), "\n"});
+    }
     for (const CheckReport::Node& node : report.nodes) {
         text.append(detail::printable(detail::line_of(node))).append("\n");
     }
