@@ -39,6 +39,13 @@ for shell in /bin/bash /bin/sh ''; do
         SHELL=$shell expect 3 "^$(SHELL=$shell flock -x a "$flag" "$line")\$" run -x a "$flag" "$line"
     done
 done
+for shell in /bin/false /usr/sbin/nologin nologin; do
+    SHELL=$shell expect 126 "SHELL is $shell, " run --metrics-file shell.prom untouched -c true
+done
+[[ $(at_nodes keys '*untouched*') != *untouched* ]] || fail 'it took the lock for a shell that runs nothing'
+grep -q '^redlock_runs_total.*"error".* 3$' shell.prom || fail 'the metrics lack those runs'
+SHELL=/bin/false expect 0 '' run a true
+expect 1 '' run a -- /bin/false -c true
 export SHELL=/bin/sh
 expect 0 '^before$' run -c 'echo before' a
 expect 0 '' run a -c '[ a,b = a,b ]'

@@ -69,6 +69,7 @@ inline void parse_after_name(RunSettings& how, std::vector<std::string> shell_li
     }
     const char* shell = std::getenv("SHELL");
     words = {shell != nullptr && *shell != '\0' ? shell : "/bin/sh", "-c", shell_lines.front()};
+    how.is_shell_line = true;
 }
 
 inline void check_permits(const RunSettings& how) {

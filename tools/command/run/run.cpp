@@ -6,6 +6,7 @@
 #include <future>
 #include <memory>
 #include <stdexcept>
+#include <string_view>
 #include <utility>
 #include <variant>
 
@@ -35,6 +36,12 @@ void check_stop_time(const RunSettings& how, const redlock::Options& options) {
          longest.count(), " ms; raise --ttl"})};
 }
 
+/// The shell of a service account would exit with 1, which looks like a conflict.
+bool refuses_every_line(std::string_view shell) {
+    const std::string_view name = shell.substr(shell.rfind('/') + 1);
+    return name == "false" || name == "nologin";
+}
+
 void warn_of_slips(const RunSettings& how, const redlock::Options& options) {
     if (!how.metrics_file.empty() && !how.metrics_file.ends_with(".prom")) {
         say("--metrics-file: node_exporter reads only files whose names end in .prom");
@@ -60,13 +67,14 @@ void write_metrics(const RunSettings& how, const RunRecord& record, Notices& not
     notices.add(message_of(error));
 }
 
-Exit report_error(const std::exception& error, const RunSettings& how, RunRecord record) {
+Exit report_error(const std::exception& error, const RunSettings& how, RunRecord record,
+                  int status = failed) {
     say_error(error);
     record.outcome = Outcome::error;
-    record.exit_status = failed;
+    record.exit_status = status;
     Notices notices;
     write_metrics(how, record, notices);
-    return {failed};
+    return {status};
 }
 
 void say_unconfirmed(const redlock::Failure& failure, Notices& notices) {
@@ -151,6 +159,11 @@ Exit lock_and_run(redlock::Redlock& locks, const RunSettings& how, bool is_verbo
 
 int run(const Settings& settings, const RunSettings& how) {
     RunRecord record{.names = how.names};
+    if (how.is_shell_line && refuses_every_line(how.job.front())) {
+        const std::runtime_error error{"SHELL is " + how.job.front() +
+                                       ", which cannot run the line of -c; set SHELL=/bin/sh"};
+        return report_error(error, how, record, cannot_execute).status;
+    }
     try {
         // These may wait for a pipe, so they come before any signal is blocked.
         const redlock::Endpoints nodes = nodes_of(settings);

@@ -24,6 +24,7 @@ struct RunSettings {
     int conflict_status = 1;
     std::string metrics_file{};
     bool is_single_child = false;  ///< only the command gets forwarded signals
+    bool is_shell_line = false;    ///< the job begins with the shell
 
     /// "'a', 'b'"
     [[nodiscard]] std::string quoted_names() const {
