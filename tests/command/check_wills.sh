@@ -145,6 +145,22 @@ in_a_container() {
     ends_with 0
 }
 
+any_umask() {
+    local mask plain=()
+    [[ $EUID -ne 0 ]] || plain=(setpriv --bounding-set -all --inh-caps -all) # or root would ignore the modes
+    for mask in 0277 0777 0027; do
+        launch holder.out "${plain[@]}" sh -c "umask $mask; exec \"\$@\"" sh "$program" "$REDLOCK_NODES" "$wills/$mask/new/" masked
+        holder=$wrapper
+        says holder.out '^holds'
+        kill_holder
+        [[ $(stat -c %a "$wills/$mask"/new/*.will) == 600 ]] || fail "the umask $mask changes the mode of the will"
+        launch user.out "${plain[@]}" "$redlock" wills "$wills/$mask/new"
+        ends_with 0
+        says user.out "^Freed 'masked'"
+    done
+    [[ $(stat -c %a "$wills"/{0777,0027}/new | xargs) == '700 750' ]] || fail 'the umask does not apply to other users'
+}
+
 another_user() {
     if [[ $EUID -ne 0 ]]; then echo "skipped: another user's will needs root" && return; fi
     hold theirs
@@ -189,4 +205,4 @@ print(*(probe.getsockname()[1] for probe in probes))')
 }
 
 run_cases once failures watching watching_with_a_blocked_output watching_through_an_outage in_a_container another_user \
-    little_memory shards
+    any_umask little_memory shards

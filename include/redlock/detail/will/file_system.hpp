@@ -29,6 +29,9 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
+/// Only its owner may read a will, because it holds tokens.
+inline constexpr mode_t will_mode = S_IRUSR | S_IWUSR;
+
 [[nodiscard]] inline std::string path_in_quotes(const std::filesystem::path& path) {
     return joined({"'", printable(path.native()), "'"});
 }
@@ -108,7 +111,7 @@ inline constexpr std::uint32_t overlayfs_magic = 0x794C'7630;
 
 /// Creates an unnamed file, so that a crash leaves no partial file. On failure, returns -1 and sets errno.
 [[nodiscard]] inline int create_unnamed(const std::filesystem::path& directory) noexcept {
-    return ::open(directory.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    return ::open(directory.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, will_mode);
 }
 
 /// Returns 0, or the error.
@@ -134,13 +137,35 @@ inline constexpr std::uint32_t overlayfs_magic = 0x794C'7630;
 
 #endif
 
+/// Creates a directory and its missing parents. The umask takes no right from their owner. Returns false if
+/// the directory exists.
+inline bool create_for_owner(const std::filesystem::path& directory, std::error_code& error) {
+    namespace fs = std::filesystem;
+    bool is_new = false;
+    fs::path path;
+    for (const fs::path& part : directory) {
+        path /= part;
+        const fs::file_status found = fs::status(path, error);
+        if (fs::exists(found)) {
+            if (!fs::is_directory(found)) error = std::make_error_code(std::errc::not_a_directory);
+        } else if (fs::create_directory(path, error)) {
+            is_new = true;
+            // A needless chmod() could clear an inherited set-group-ID bit.
+            if ((fs::status(path, error).permissions() & fs::perms::owner_all) != fs::perms::owner_all)
+                fs::permissions(path, fs::perms::owner_all, fs::perm_options::add, error);
+        }
+        if (error) break;
+    }
+    return is_new;
+}
+
 /// Returns true if the directory had to be created. Throws as will_in() says.
 inline bool make_will_directory(const std::filesystem::path& directory) {
     std::error_code error;
-    const bool is_new = std::filesystem::create_directories(directory, error);
+    const bool is_new = create_for_owner(directory, error);
     if (error) {
-        throw std::system_error{error,
-                                joined({"redlock: cannot create the directory ", path_in_quotes(directory)})};
+        throw_system_error(error.value(),
+                           joined({"redlock: cannot create the directory ", path_in_quotes(directory)}));
     }
     if (const auto why = why_unsuitable(directory)) throw std::invalid_argument{joined({"redlock: ", *why})};
     return is_new;

@@ -48,6 +48,8 @@ class LockedFile {
         struct stat about {};
         check(locked.get() >= 0 && ::flock(locked.get(), LOCK_EX | LOCK_NB) == 0 &&
               ::fstat(locked.get(), &about) == 0);
+        // The umask may have taken rights that we and the executor need.
+        check((about.st_mode & will_mode) == will_mode || ::fchmod(locked.get(), will_mode) == 0);
         errno = allocate_blocks(locked, size_);  // a store into a hole would raise SIGBUS on a full tmpfs
         check(errno == 0);
         void* const memory = ::mmap(nullptr, size_, PROT_READ | PROT_WRITE, MAP_SHARED, locked.get(), 0);
