@@ -14,6 +14,12 @@
 
 namespace redlock { inline namespace v0_6 {
 
+namespace detail {
+
+inline constexpr std::size_t reader_owners_max = 10;
+
+}  // namespace detail
+
 /// The state of one resource when the nodes were asked. It may have changed since.
 struct Inspection {
     enum class State : std::uint8_t {
@@ -34,6 +40,8 @@ struct Inspection {
         std::uint64_t fence = 0;           ///< the fencing counter; 0 if it is missing or holds other data
         std::size_t readers =
             0;  ///< the readers' leases, up to 1,000; if there are any, `holder` is "readers"
+        /// Like Inspection::reader_owners, for this node. Since 0.6.
+        std::vector<std::string> reader_owners{};
     };
 
     State state = State::undecided;  ///< what a quorum agrees on
@@ -46,6 +54,9 @@ struct Inspection {
     /// How many leases read the resource on a quorum, up to 1,000; 0 if a writer holds it. Readers of one
     /// Redlock may share a lease. If there are any, `holder` is "readers".
     std::size_t readers = 0;
+    /// The Options::owner of those readers that set one: sorted, each once, and only the first 10. Control
+    /// characters and invalid UTF-8 are escaped. Since 0.6.
+    std::vector<std::string> reader_owners{};
 };
 
 /// Returns the enumerator's name.

@@ -135,6 +135,29 @@ reports_count_readers_and_hide_tokens() {
     never_said "${random:0:8}"
 }
 
+reports_name_readers() {
+    local words names='app1:1, app2:2'
+    plant_readers doc "app2:2:$random" "app1:1:$random" "app1:1:${random/0/f}" "$random" private "private:${random}0" "a private:$random"
+    everywhere zadd '{doc}:redlock-readers' 1 "expired:$random"
+    on 1 zadd '{doc}:redlock-readers' inf "leftover:$random"
+    for words in 'inspect doc' list 'watch --count 1 doc' '-v run -n -E 0 doc true'; do
+        # shellcheck disable=SC2086  # several words
+        expect 0 "7 readers.* $names\$" $words
+        never_said "${random:8:8}|private|expired"
+    done
+    expect_json 1 "j['reader_owners'] == ['app1:1', 'app2:2'] and j['nodes'][0]['reader_owners'][2] == 'leftover'" inspect --json doc
+    # The node that does not answer may complete its quorum.
+    expect 0 "^doc: .*$names, leftover" --nodes "$(uris_of node1 node2 none)" inspect doc
+
+    everywhere set odd "redlock:readers 0 "$'"\e[2J\xc2\x9b\xe2\x80\xae\xff'":$random" ex 600
+    expect_output 0 inspect odd
+    said 'read by ".x1b.2J.xc2.x9b.xe2.x80.xae.xff$'
+    plant_readers many app{30..10}":$random"
+    expect 0 '21 readers.*read by app10, .*app19, …$' inspect many
+    expect_json 0 "[len(x['reader_owners']) for x in j['locks']] == [2, 10, 1]" list --json
+    expect 1 'they deadlock' run -s nested "$redlock" run -n nested true
+}
+
 break_ends_a_reading() {
     local first
     running_job one -s --ttl 3s doc
@@ -184,5 +207,5 @@ break_spares_other_readers_and_data() {
 before_case() { everywhere flushall; }
 run_cases readers_share_and_writers_wait permits_limit_the_jobs permits_refuse_what_cannot_work \
     permits_give_up_soon_beside_a_slow_node \
-    hold_applies_to_readers_and_permits reports_count_readers_and_hide_tokens break_ends_a_reading \
+    hold_applies_to_readers_and_permits reports_count_readers_and_hide_tokens reports_name_readers break_ends_a_reading \
     break_calls_the_waiting_writer break_spares_other_readers_and_data

@@ -89,21 +89,25 @@ std::string summary_of(const Inspection& seen) {
     if (seen.state == Inspection::State::available) return "available";
     if (seen.state == Inspection::State::undecided) return "undecided: no quorum of the nodes agrees";
     std::string text = "held by " + holder_of(seen);
-    if (seen.remaining == redlock::forever) return text + ", but the key has no ttl and will never expire";
+    const std::string readers = reader_names("; read by ", seen);
+    if (seen.remaining == redlock::forever)
+        return text + ", but the key has no ttl and will never expire" + readers;
     text += ", for " + seconds(seen.remaining) + " more";
     if (const auto since = held_since(seen)) {
         const bool is_today = local_time(*since, "%F") == local_time(wall_now(), "%F");
         text += ", since " + local_time(*since, is_today ? "%T" : "%F %T") + " (" + age_of(*since) + " ago)";
     }
-    return text;
+    return text + readers;
 }
 
 std::string description_of(const std::string& name, const Inspection& seen, const std::string& remark) {
     Table table{{"NODE", "ANSWER", "HOLDER", "LEFT", "FENCING COUNTER", ""}};
     for (const auto& node : seen.nodes) {
+        const bool names_readers = node.report.detail.empty() && node.reader_owners != seen.reader_owners;
         table.add({node.report.endpoint, answer_of(node), holder_of(node),
                    node.holder.empty() ? "" : seconds(node.ttl),
-                   node.fence == 0 ? "" : std::to_string(node.fence), in_our_words(node.report.detail)});
+                   node.fence == 0 ? "" : std::to_string(node.fence),
+                   names_readers ? reader_names("read by ", node) : in_our_words(node.report.detail)});
     }
     return joined({redlock::detail::printable(name), ": ", summary_of(seen), "\n", remark, table.text()});
 }

@@ -35,6 +35,15 @@ template <class Seen>
     return std::to_string(seen.readers) + (seen.readers == 1 ? " reader" : " readers");
 }
 
+/// `lead` and then the owners of the readers: "app1:7, app2:9". Empty if no reader has an owner.
+template <class Seen>
+[[nodiscard]] std::string reader_names(const char* lead, const Seen& seen) {
+    std::string text;
+    for (const std::string& owner : seen.reader_owners) text.append(text.empty() ? lead : ", ").append(owner);
+    constexpr std::size_t most = redlock::detail::reader_owners_max;
+    return seen.reader_owners.size() == most && seen.readers > most ? text + ", …" : text;
+}
+
 /// Counts the nodes that have the token with this digest.
 [[nodiscard]] std::size_t votes_for(const redlock::Inspection& seen, const std::string& digest);
 

@@ -29,7 +29,8 @@ std::string nodes_json(const redlock::Inspection& seen) {
                           {"readers", std::to_string(node.readers)},
                           {"remaining_ms", expires ? std::to_string(node.ttl.count()) : "null"},
                           {"fencing_counter", node.fence != 0 ? std::to_string(node.fence) : "null"},
-                          {"detail", json::text(in_our_words(node.report.detail))}}));
+                          {"detail", json::text(in_our_words(node.report.detail))},
+                          {"reader_owners", json::texts(node.reader_owners)}}));
     }
     return json::object({{"nodes", json::array(nodes)}});
 }
@@ -48,10 +49,7 @@ std::vector<std::string> permits_beside(const std::string& name, const redlock::
 }
 
 std::string permits_json(const std::vector<std::string>& permits) {
-    std::vector<std::string> names;
-    names.reserve(permits.size());
-    for (const std::string& permit : permits) names.push_back(json::text(permit));
-    return json::object({{"held_permits", json::array(names)}});
+    return json::object({{"held_permits", json::texts(permits)}});
 }
 
 }  // namespace

@@ -34,6 +34,11 @@ std::string text(std::string_view bytes) {
     return json.append("\"");
 }
 
+std::string texts(std::vector<std::string> all) {
+    for (std::string& one : all) one = text(one);
+    return array(all);
+}
+
 std::string boolean(bool is_true) { return is_true ? "true" : "false"; }
 
 std::string array(const std::vector<std::string>& values) {
@@ -66,7 +71,8 @@ std::string lock(const std::string& name, const redlock::Inspection& seen) {
                    {"readers", std::to_string(seen.readers)},
                    {"votes", std::to_string(votes_for(seen, seen.holder))},
                    {"remaining_ms", expires ? std::to_string(seen.remaining.count()) : "null"},
-                   {"since_us", since ? std::to_string(since->time_since_epoch().count()) : "null"}});
+                   {"since_us", since ? std::to_string(since->time_since_epoch().count()) : "null"},
+                   {"reader_owners", texts(seen.reader_owners)}});
 }
 
 }  // namespace command::json

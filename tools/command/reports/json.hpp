@@ -15,6 +15,8 @@ namespace command::json {
 /// A string, or null if the text is empty. Control characters become \uNNNN, so a parser gets the exact text
 /// back. A byte that is not UTF-8 becomes the four characters \xNN.
 [[nodiscard]] std::string text(std::string_view bytes);
+/// An array of such strings.
+[[nodiscard]] std::string texts(std::vector<std::string> all);
 [[nodiscard]] std::string boolean(bool is_true);
 
 /// The values that these take are JSON already.

@@ -137,7 +137,8 @@ Table::Row row_of(const std::string& name, const Inspection& seen) {
             holder_of(seen),
             votes_of(seen),
             time_left(seen),
-            since ? age_of(*since) : ""};
+            since ? age_of(*since) : "",
+            reader_names("read by ", seen)};
 }
 
 /// Reports on standard error what the list may lack. Returns true if a quorum was scanned.
@@ -182,7 +183,7 @@ int list(const Settings& settings, const std::string& pattern, bool wants_all, b
     Scan scan = scan_nodes(nodes, pattern, settings.fence_suffix, wants_all);
     const std::vector<std::string> names{scan.names.begin(), scan.names.end()};
     const std::vector<Inspection> locks = nodes.inspect(names);
-    Table table{{"LOCK", "STATE", "HOLDER", "VOTES", "LEFT", "AGE"}};
+    Table table{{"LOCK", "STATE", "HOLDER", "VOTES", "LEFT", "AGE", ""}};
     std::vector<std::string> objects;
     for (std::size_t i = 0; i < names.size(); ++i) {
         const Inspection& seen = locks[i];

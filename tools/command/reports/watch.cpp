@@ -99,7 +99,7 @@ Lines lock_table(std::span<const NamedLock> locks, std::size_t width) {
     Table table{head};
     for (const auto& [name, seen] : locks) {
         const std::string state{to_string(seen.state)};
-        const std::string holder = holder_of(seen);
+        const std::string holder = holder_of(seen) + reader_names(": ", seen);
         if (width >= width_for_votes) {
             table.add({name, state, holder, votes_of(seen), time_left(seen)});
         } else {
@@ -178,7 +178,8 @@ std::map<std::string, std::string> states_of(const View& view) {
                                         placement_of(node), has_reason ? ": " + node.detail : ""});
     }
     for (const auto& [name, seen] : view.locks) {
-        states[name] = seen.holder.empty() ? summary_of(seen) : "held by " + holder_of(seen);
+        states[name] =
+            seen.holder.empty() ? summary_of(seen) : "held by " + holder_of(seen) + reader_names(": ", seen);
     }
     return states;
 }

@@ -146,7 +146,7 @@ struct HolderReporter {
     bool is_verbose;
     std::map<std::string, std::string> reported{};
 
-    /// Readers have no owner, so once the wait is over, the reader that we see may be this run.
+    /// Not all readers are named, so once the wait is over, a reader that we see may be this run.
     [[nodiscard]] bool may_be_ours(const redlock::Inspection& seen) const {
         const bool has_just_ended = pending.valid() && pending.wait_for(0s) == std::future_status::ready;
         return seen.owner == locks.options().owner || (how.is_shared && has_just_ended);
@@ -157,7 +157,8 @@ struct HolderReporter {
         bool lacks_ttl = false;
         for (const auto& node : seen.nodes) {
             if (node.holder.empty() || node.owner == locks.options().owner) continue;
-            keys += "; " + node.report.endpoint + " has a key of " + holder_of(node.holder, node.owner);
+            keys += "; " + node.report.endpoint + " has a key of " + holder_of(node.holder, node.owner) +
+                    reader_names(" ", node);
             if (node.ttl < 0ms) keys += " with no ttl";
             lacks_ttl = lacks_ttl || node.ttl < 0ms;
         }
@@ -177,10 +178,16 @@ struct HolderReporter {
         // Readers keep a reader out only if a writer waits. With several names, another one may be the cause.
         const bool is_behind_writer = how.is_shared && seen->readers > 0;
         if (is_behind_writer && how.names.size() > 1) return false;
-        if (std::exchange(reported[name], seen->holder) == seen->holder) return true;
+        const std::string holders = seen->holder + reader_names(" ", *seen);
+        if (std::exchange(reported[name], holders) == holders) return true;
         const std::string text = lead + " '" + name + "': " + summary_of(*seen);
-        if (how.permits <= 1 && is_outer_run(seen->owner, locks.options().owner)) {
+        const auto is_outer = [&](const std::string& owner) {
+            return is_outer_run(owner, locks.options().owner);
+        };
+        if (how.permits <= 1 && is_outer(seen->owner)) {
             notices.add(text + "; that is an outer redlock run: if it waits for this one, they deadlock");
+        } else if (how.permits <= 1 && !how.is_shared && std::ranges::any_of(seen->reader_owners, is_outer)) {
+            notices.add(text + "; an outer redlock run reads it: if it waits for this one, they deadlock");
         } else if (seen->remaining == redlock::forever) {
             notices.add(text + "; see redlock break");
         } else if (is_verbose) {

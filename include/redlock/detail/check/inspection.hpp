@@ -28,6 +28,16 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
+/// Our own owner appears in full, even if its tokens have a short form.
+[[nodiscard]] inline std::string shown_owner(std::string_view in_token, const Options& options) {
+    return in_token == owner_in_token(options.owner) ? options.owner : printable(in_token);
+}
+
+inline void add_once(std::vector<std::string>& sorted, const std::string& owner) {
+    const auto place = std::lower_bound(sorted.begin(), sorted.end(), owner);
+    if (place == sorted.end() || *place != owner) sorted.insert(place, owner);
+}
+
 /// If the node has no key, its vote is the one that an attempt would get, as far as we can tell.
 [[nodiscard]] inline Inspection::Node inspected_node(NodeReport report, const Ballot& ballot,
                                                      const Options& options) {
@@ -38,10 +48,13 @@ namespace redlock { inline namespace v0_6 { namespace detail {
         std::uint32_t count = 0;
         std::from_chars(node.holder.data() + readers.size(), node.holder.data() + node.holder.size(), count);
         node.readers = count;
+        for (std::size_t end = node.holder.rfind(' '); end >= readers.size(); end = node.holder.rfind(' ')) {
+            add_once(node.reader_owners, shown_owner(std::string_view{node.holder}.substr(end + 1), options));
+            node.holder.resize(end);
+        }
         node.holder.resize(readers.size() - 1);
     } else if (const std::size_t end = node.holder.find(' '); end != std::string::npos) {
-        node.owner = printable(std::string_view{node.holder}.substr(end + 1));
-        if (node.owner == owner_in_token(options.owner)) node.owner = options.owner;
+        node.owner = shown_owner(std::string_view{node.holder}.substr(end + 1), options);
         node.holder.resize(end);
     }
     if (!node.holder.empty()) node.ttl = std::chrono::milliseconds{ballot.values[0]};
@@ -64,6 +77,25 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return ttls;
 }
 
+/// Returns the owners that may read on a quorum. The others have only what a failed attempt or a release
+/// left.
+[[nodiscard]] inline std::vector<std::string> reader_owners_of(const std::vector<Inspection::Node>& nodes) {
+    std::vector<std::string> owners;
+    for (const Inspection::Node& candidate : nodes) {
+        for (const std::string& owner : candidate.reader_owners) {
+            std::size_t votes = 0;
+            for (const Inspection::Node& node : nodes) {
+                const std::vector<std::string>& known = node.reader_owners;
+                if (node.report.vote != Vote::granted ||
+                    std::binary_search(known.begin(), known.end(), owner))
+                    ++votes;
+            }
+            if (votes >= quorum_of(nodes.size())) add_once(owners, owner);
+        }
+    }
+    return owners;
+}
+
 /// Sets the state if a quorum of the nodes has the same token, or has no key.
 inline void conclude(Inspection& inspection) {
     const std::size_t quorum = quorum_of(inspection.nodes.size());
@@ -81,6 +113,7 @@ inline void conclude(Inspection& inspection) {
         for (const Inspection::Node& node : inspection.nodes) readers.push_back(node.readers);
         sort_few(readers, std::greater<>{});
         inspection.readers = readers[quorum - 1];
+        if (inspection.readers > 0) inspection.reader_owners = reader_owners_of(inspection.nodes);
         return;
     }
 }
@@ -92,6 +125,11 @@ inline void conclude(Inspection& inspection) {
         inspection.nodes.push_back(inspected_node(std::move(reports[i]), ballots[i], options));
     }
     conclude(inspection);
+    const auto cut = [](std::vector<std::string>& owners) {
+        while (owners.size() > reader_owners_max) owners.pop_back();
+    };
+    cut(inspection.reader_owners);
+    for (Inspection::Node& node : inspection.nodes) cut(node.reader_owners);
     return inspection;
 }
 

@@ -201,22 +201,25 @@ inline constexpr Script will_script{18, {lua::ask, lua::counters, lua::waiters, 
 
 /// KEYS: a resource and its counter. ARGV: its set of readers. Changes nothing, and returns:
 ///   - a digest of the holder's token ('' if free), then a space and the owner if the token names one; or
-///     'readers', a space and their number, up to 1,000;
+///     'readers', a space and their number, up to 1,000, then a space and the owner of each that has one;
 ///   - the PTTL;
 ///   - the counter, or -1 if it is not in our format.
 inline constexpr std::string_view peek_text = R"(
+local function owner_in(token)
+  local name, random = string.match(token, '^(%S+):(%x+)$')
+  return random and #random == 40 and ' ' .. name or ''
+end
 local token = redis.call('GET', KEYS[1])
 token = token and string.sub(token, 1, 1024)
-local name, random = string.match(token or '', '^(%S+):(%x+)$')
-name = random and #random == 40 and ' ' .. name or ''
-local holder = token and string.sub(redis.sha1hex(token), 1, 8) .. name or ''
+local holder = token and string.sub(redis.sha1hex(token), 1, 8) .. owner_in(token) or ''
 local floor, sole = reading_in(token)
 if floor then
-  local count, list = 0, sole and {} or redis.pcall('ZRANGE', ARGV[1], -1000, -1, 'WITHSCORES')
+  local readers, list = {sole}, sole and {} or redis.pcall('ZRANGE', ARGV[1], -1000, -1, 'WITHSCORES')
   for i = 2, #list, 2 do
-    if list[i] * 1000 > now_us() then count = count + 1 end
+    if list[i] * 1000 > now_us() then readers[#readers + 1] = list[i - 1] end
   end
-  holder = 'readers ' .. math.max(count, 1)
+  for i, reader in ipairs(readers) do readers[i] = #reader <= 128 and owner_in(reader) or '' end
+  holder = 'readers ' .. math.max(#readers, 1) .. table.concat(readers)
 end
 return {holder, redis.call('PTTL', KEYS[1]), counter_at(KEYS[2]) or -1})";
 inline constexpr Script peek_script{9, {lua::ask, lua::counters, lua::clock, lua::reading_in, peek_text}};
