@@ -24,6 +24,10 @@ namespace detail {
 template <class T>
 concept StringLike = std::convertible_to<const T&, std::string_view>;
 
+/// A string that may be null, as the result of std::getenv() may.
+template <class T>
+concept CString = StringLike<T> &&(std::is_pointer_v<T> || std::is_null_pointer_v<T>);
+
 /// A range whose values can construct an Element. A string does not count as a range.
 template <class T, class Element>
 concept RangeOf =
@@ -32,7 +36,7 @@ concept RangeOf =
 /// Returns the text of one or more URIs. Throws for the null pointer that std::getenv() may return.
 template <StringLike String>
 [[nodiscard]] std::string_view uri_text(const String& text) {
-    if constexpr (std::is_pointer_v<String> || std::is_null_pointer_v<String>) {
+    if constexpr (CString<String>) {
         const char* const pointer = text;
         if (pointer != nullptr) return pointer;
         throw std::invalid_argument{

@@ -66,6 +66,11 @@ class BasicLeaderElection {
         : locks_{locks}, resource_{resource}, work_{std::move(work)}, options_{options} {
         check();
     }
+    /// Also throws std::invalid_argument if `resource` is null.
+    template <detail::CString String>
+    BasicLeaderElection(BasicRedlock<Transport, Clock>& locks, const String& resource, Work work,
+                        const LeaderOptions& options = {})
+        : BasicLeaderElection{locks, detail::name_text(resource), std::move(work), options} {}
     BasicLeaderElection(const BasicLeaderElection&) = delete;
     BasicLeaderElection& operator=(const BasicLeaderElection&) = delete;
     ~BasicLeaderElection() = default;

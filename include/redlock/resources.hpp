@@ -35,16 +35,28 @@ template <class T>
 concept RangeOfAccess =
     std::same_as<std::remove_cvref_t<decltype(*std::begin(std::declval<const T&>()))>, ResourceAccess>;
 
+/// A null pointer becomes the empty name, which every call refuses.
+template <class String>
+[[nodiscard]] std::string_view name_text(const String& name) {
+    if constexpr (CString<String>) {
+        const char* const pointer = name;
+        return pointer == nullptr ? "" : pointer;
+    } else {
+        return std::string_view{name};
+    }
+}
+
 }  // namespace detail
 
 /// Names what to lock: one resource, or up to 1,024 that are acquired together, all or none. A name has 1 to
 /// 65,536 bytes, and all names of a lock total at most 1 MiB. Converts from a string or shared(), or from a
-/// brace list or any range of them. If the nodes are clusters, each name needs their hash tag.
+/// brace list or any range of them. If the nodes are clusters, each name needs their hash tag. A null
+/// pointer counts as an empty name, so the call fails with errc::invalid_argument.
 class Resources {
     /// An element of a brace list. A std::string would mistake {"a", "b"} for a pair of iterators.
     struct Name {
         template <detail::StringLike String>
-        Name(const String& name) : text{name} {}  // NOLINT(google-explicit-constructor)
+        Name(const String& name) : text{detail::name_text(name)} {}  // NOLINT(google-explicit-constructor)
         template <std::same_as<ResourceAccess> Access>
         Name(const Access& access) : text{access.name}, is_shared{access.is_shared} {}  // NOLINT
 
@@ -55,7 +67,7 @@ class Resources {
    public:
     /// One resource.
     template <detail::StringLike String>
-    Resources(const String& name) : names_{std::string{std::string_view{name}}} {}  // NOLINT
+    Resources(const String& name) : names_{std::string{detail::name_text(name)}} {}  // NOLINT
     template <std::same_as<ResourceAccess> Access>
     Resources(const Access& access) {  // NOLINT(google-explicit-constructor)
         add(access.name, access.is_shared);
@@ -69,7 +81,7 @@ class Resources {
     /// Several resources, from any range of strings or of ResourceAccess.
     template <detail::RangeOf<std::string_view> Range>
     Resources(const Range& names) {  // NOLINT(google-explicit-constructor)
-        for (const auto& name : names) names_.emplace_back(std::string_view{name});
+        for (const auto& name : names) names_.emplace_back(detail::name_text(name));
     }
     template <detail::RangeOfAccess Range>
     Resources(const Range& accesses) {  // NOLINT(google-explicit-constructor)

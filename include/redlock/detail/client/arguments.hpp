@@ -48,7 +48,7 @@ inline constexpr std::size_t most_name_bytes = std::size_t{1} << 20U;
     }
     std::size_t bytes = 0;
     for (const std::string& name : names) {
-        if (name.empty()) return invalid("a resource has an empty name");
+        if (name.empty()) return invalid("a resource has an empty name, or a null pointer for a name");
         if (name.size() > longest_name) {
             return too_large("a resource's name has ", name.size(), " bytes", longest_name);
         }
