@@ -2,7 +2,7 @@
 # Finds hiredis and provides the target hiredis::hiredis, whose header is <hiredis/hiredis.h>. Tries these in
 # order:
 #
-#   1. a target the project already has (hiredis::hiredis, or hiredis from add_subdirectory);
+#   1. a library target the project already has (hiredis::hiredis, or hiredis from add_subdirectory);
 #   2. the CMake config file of hiredis 1.x (also from vcpkg or Conan), unless hiredis_LIBRARY or
 #      hiredis_INCLUDE_DIR is set;
 #   3. the header and the library, with hints from pkg-config if it is installed. Debian 12 and Ubuntu
@@ -10,9 +10,8 @@
 #
 # Sets hiredis_FOUND and, if it is known, hiredis_VERSION.
 
-if(TARGET hiredis AND NOT TARGET hiredis::hiredis)
-  add_library(hiredis::hiredis ALIAS hiredis)
-endif()
+include("${CMAKE_CURRENT_LIST_DIR}/RedlockHiredis.cmake")
+redlock_alias_hiredis()
 
 if(NOT TARGET hiredis::hiredis AND NOT hiredis_LIBRARY AND NOT hiredis_INCLUDE_DIR)
   find_package(hiredis CONFIG QUIET)

@@ -10,13 +10,23 @@ macro(redlock_find_hiredis)
   list(REMOVE_AT CMAKE_MODULE_PATH 0)
   unset(redlock_cmake_dir)
   # The rest is not in Findhiredis.cmake, because FetchContent and package managers can bypass that file.
-  if(TARGET hiredis AND NOT TARGET hiredis::hiredis)
-    add_library(hiredis::hiredis ALIAS hiredis)
-  endif()
+  redlock_alias_hiredis()
   if(TARGET hiredis::hiredis)
     redlock_expose_hiredis_headers()
   endif()
 endmacro()
+
+# Uses the project's own target "hiredis" if it is a library. One from ExternalProject_Add(), for example, is not.
+function(redlock_alias_hiredis)
+  if(TARGET hiredis::hiredis OR NOT TARGET hiredis)
+    return()
+  endif()
+  get_target_property(type hiredis TYPE)
+  if(type MATCHES "^(STATIC|SHARED|OBJECT|INTERFACE|UNKNOWN)_LIBRARY$")
+    get_target_property(name hiredis NAME) # differs if it is an alias, which cannot get another alias
+    add_library(hiredis::hiredis ALIAS ${name})
+  endif()
+endfunction()
 
 # Makes <hiredis/hiredis.h> resolve to the target's own header. As a subproject hiredis offers only <hiredis.h>, and
 # an installed 1.0 names its prefix as the include directory. In both cases the compiler would silently take the

@@ -50,9 +50,10 @@ set_property(TEST consumer.find_package APPEND PROPERTY LABELS gate)
 consumer_case(wrong_component)
 consumer_case(wrong_version)
 consumer_case(hiredis_target)
+consumer_case(hiredis_namesake)
 consumer_case(two_hiredis)
 consumer_case(doors)
-set(installed find_package doors wrong_component wrong_version hiredis_target two_hiredis)
+set(installed find_package doors wrong_component wrong_version hiredis_target hiredis_namesake two_hiredis)
 
 # This only gives clang-tidy flags for the files. The library's own redlock.hpp stands in for the single header.
 add_library(redlock_single_header_lint OBJECT EXCLUDE_FROM_ALL single_header/main.cpp single_header/other.cpp)

@@ -279,6 +279,14 @@ two_hiredis)
         [[ $found == */own/include/hiredis/hiredis.h* ]] || fail "with pkg-config's flags it reads $found"
     fi
     ;;
+hiredis_namesake)
+    # The project has its own target "hiredis". Only configure: other cases cover the build.
+    for kind in utility program alias; do
+        for from in find_package add_subdirectory; do
+            configure -DOWN_HIREDIS=$kind -DREDLOCK_FROM=$from -DREDLOCK_SOURCE="$source_dir" -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX"
+        done
+    done
+    ;;
 hiredis_target)
     # hiredis 1.x ships a CMake package with the target hiredis::hiredis. We must use that target.
     if [[ -n ${REDLOCK_HIREDIS_1:-} ]]; then

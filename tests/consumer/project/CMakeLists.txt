@@ -6,6 +6,15 @@ project(consumer LANGUAGES CXX)
 
 set(module_path_before "${CMAKE_MODULE_PATH}")
 
+if(OWN_HIREDIS STREQUAL "utility")
+  add_custom_target(hiredis) # as ExternalProject_Add() makes
+elseif(OWN_HIREDIS STREQUAL "program")
+  add_executable(hiredis IMPORTED)
+elseif(OWN_HIREDIS STREQUAL "alias")
+  add_library(vendored INTERFACE IMPORTED GLOBAL)
+  add_library(hiredis ALIAS vendored)
+endif()
+
 if(REDLOCK_FROM STREQUAL "add_subdirectory")
   add_subdirectory("${REDLOCK_SOURCE}" redlock)
 elseif(REDLOCK_FROM STREQUAL "fetch_content")
