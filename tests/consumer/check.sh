@@ -14,7 +14,7 @@
 set -euo pipefail
 
 case_name=$1
-scratch=$2
+scratch=$2/redlock-scratch # other files in that directory stay
 here=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")" && pwd)
 source_dir=$(cd -- "$here/../.." && pwd)
 cmake=${CMAKE:-cmake}
@@ -32,6 +32,11 @@ mkdir -p -- "$scratch"
 fail() {
     printf 'FAILED: %s\n' "$*" >&2
     exit 1
+}
+
+remove_prefix() {
+    [[ ! -e $REDLOCK_PREFIX || $REDLOCK_PREFIX == "${REDLOCK_BINARY_DIR:?}"/?* ]] || fail "$REDLOCK_PREFIX exists, outside the build tree"
+    rm -rf -- "$REDLOCK_PREFIX"
 }
 
 # configure <cmake argument...>: configures the user's project. REDLOCK_FROM says how it gets redlock.
@@ -133,7 +138,7 @@ expect_refused() {
 case $case_name in
 install)
     # Install and then move the tree. No installed file may refer to the old location.
-    rm -rf -- "$REDLOCK_PREFIX"
+    remove_prefix
     "$cmake" --install "$REDLOCK_BINARY_DIR" --prefix "$scratch/first place"
     mv -- "$scratch/first place" "$REDLOCK_PREFIX"
     # Binaries are exempt because of their debug information; "compiled_install" checks one that has none.
@@ -311,7 +316,7 @@ default_install)
     ;;
 compiled_install)
     # Move the tree, as in the case "install". Set no build type, so that there is no debug information.
-    rm -rf -- "$REDLOCK_PREFIX"
+    remove_prefix
     "$cmake" -S "$source_dir" -B "$scratch/build" "${library_alone[@]}" -DCMAKE_CXX_FLAGS="${strict[*]}" \
         -DREDLOCK_BUILD_COMPILED=ON -DBUILD_SHARED_LIBS="$SHARED"
     "$cmake" --build "$scratch/build"

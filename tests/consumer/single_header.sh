@@ -25,9 +25,10 @@ one_error() {
     [[ $errors == *"$1"* && $errors != *$'\n'* ]] || fail "expected only '$1', got: ${errors:0:2000}"
 }
 
-rm -rf -- "$1"
-mkdir -p -- "$1/my program"
-cd -- "$1/my program"
+scratch=$1/redlock-scratch # other files in that directory stay
+rm -rf -- "$scratch"
+mkdir -p -- "$scratch/my program"
+cd -- "$scratch/my program"
 python3 -B "$source_dir/tools/single_header.py" ../headers
 
 echo 'a program with only redlock.hpp'

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Checks the documents against the code, and tests those checks.
 add_test(NAME docs.excerpts COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/excerpts.sh")
-set_tests_properties(docs.excerpts PROPERTIES LABELS docs)
+add_test(NAME docs.site COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/site.sh")
+set_tests_properties(docs.excerpts docs.site PROPERTIES LABELS docs)
 
 # These tests of the suites read a document. Each pattern has an entry of its own, which fails if nothing matches.
 add_custom_target(redlock_manual)

@@ -3,7 +3,7 @@
 # Runs the real Conan, without remotes, on the checkout's recipe and on the recipe that a release has for Conan
 # Center. The system's hiredis and OpenSSL stand in for their packages.
 #
-#   tests/packages/conan.sh DIR DIST    DIR is for scratch files; DIST is the release of tests/packages/release.sh
+#   tests/packages/conan.sh DIR DIST    creates DIR for scratch files; DIST is the release of tests/packages/release.sh
 #
 # It takes Conan from PATH. Otherwise it installs Conan in ~/.cache/redlock if micromamba exists, or prints "skipped:".
 set -euo pipefail
@@ -28,7 +28,7 @@ if [[ ! -x $program || $("$program" --version) != *'version 2.'* ]]; then
     exit 0
 fi
 
-rm -rf -- "$1"
+mkdir -- "$1"
 mkdir -p -- "$1/home"
 cd -- "$1"
 export CONAN_HOME=$PWD/home

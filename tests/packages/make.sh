@@ -65,6 +65,6 @@ tests=$project/../../packages
 "$tests/release.sh" "$out/release"
 features=
 if pkg-config --exists 'libssl >= 3.0'; then features=tls; fi
-cmake "-DOUT=$out/vcpkg" "-DPORT_DIR=$out/release/dist/vcpkg/ports/redlock" "-DFEATURES=$features" \
+cmake "-DOUT=$out/vcpkg-release" "-DPORT_DIR=$out/release/dist/vcpkg/ports/redlock" "-DFEATURES=$features" \
     -P "$tests/vcpkg.cmake" >"$out/vcpkg.log" 2>&1 || fail "$(tail -n 20 "$out/vcpkg.log")"
 "$tests/conan.sh" "$out/conan" "$out/release/dist"

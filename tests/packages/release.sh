@@ -2,11 +2,11 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests tools/release.sh in a throw-away repository that holds a copy of the files that it needs.
 #
-#   tests/packages/release.sh DIR    leaves a release in DIR/dist whose recipes download from that folder
+#   tests/packages/release.sh DIR    creates DIR, and leaves a release in DIR/dist whose recipes download from that folder
 set -euo pipefail
 
 source_dir=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")/../.." && pwd)
-rm -rf -- "$1"
+mkdir -- "$1"
 mkdir -p -- "$1/my repository"
 out=$(cd -- "$1" && pwd)
 cd -- "$source_dir"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Runs the port as vcpkg does, with stubs that mimic vcpkg's functions. Call it with -DOUT=<folder>, and
+# Runs the port as vcpkg does, with stubs that mimic vcpkg's functions. Call it with -DOUT=<new folder>, and
 # optionally with -DFEATURES=<list> and with -DPORT_DIR=<a release's port whose URL starts with file://>.
 cmake_minimum_required(VERSION 3.22)
 
@@ -9,7 +9,9 @@ if(PORT_DIR)
   set(CURRENT_PORT_DIR "${PORT_DIR}")
 endif()
 set(CURRENT_PACKAGES_DIR "${OUT}/packages/redlock")
-file(REMOVE_RECURSE "${OUT}")
+if(NOT OUT OR EXISTS "${OUT}")
+  message(FATAL_ERROR "OUT must name a new folder")
+endif()
 
 function(run)
   execute_process(COMMAND ${ARGN} RESULT_VARIABLE status)
