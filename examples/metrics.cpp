@@ -3,8 +3,10 @@
 //
 // Four workers process orders, one at a time for each customer. The metrics are at
 // http://127.0.0.1:9469/metrics, or at ADDRESS. metrics/ has a Prometheus configuration and a Grafana
-// dashboard for them. Press Ctrl-C to exit.
+// dashboard for them. Press Ctrl-C to exit. The service also exits if it loses a lock, but only after
+// Prometheus has had time to see that.
 
+#include <atomic>
 #include <chrono>
 #include <exception>
 #include <iostream>
@@ -21,23 +23,29 @@
 #include <redlock/prometheus.hpp>
 #include <redlock/redlock.hpp>
 
+#include "support/pause.hpp"
 #include "support/stop_on_signals.hpp"
 
 using namespace std::chrono_literals;
 
 namespace {
 
+constexpr auto scrape_interval = 5s;  // as in metrics/prometheus.yml
+
 /// Returns the part of a name before its slash, so "orders/1" and "orders/2" share one time series.
 std::string kind_of(std::string_view resource) { return std::string{resource.substr(0, resource.find('/'))}; }
 
-void work(redlock::Redlock& locks, const std::stop_token& stop) {
+void work(redlock::Redlock& locks, const std::stop_token& stop, std::atomic<bool>& has_lost) {
     std::minstd_rand random{std::random_device{}()};
-    while (!stop.stop_requested()) {
+    while (!stop.stop_requested() && !has_lost) {
         const std::string customer = "orders/" + std::to_string(random() % 3);
-        auto lock = locks.lock(customer, {.ttl = 1s, .wait = 100ms, .renew = true, .stop = stop});
+        auto lock = locks.lock(customer, {.ttl = 3s, .wait = 100ms, .renew = true, .stop = stop});
         // Now and then the work takes so long that the lock is renewed.
-        const auto time = random() % 50 == 0 ? 700ms : std::chrono::milliseconds{random() % 30};
+        const auto time = random() % 50 == 0 ? 1200ms : std::chrono::milliseconds{random() % 30};
         std::this_thread::sleep_for(time);
+        if (!lock) continue;
+        const auto released = lock->unlock();
+        if (!released && released.error() == redlock::errc::lost) has_lost = true;
     }
 }
 
@@ -57,10 +65,16 @@ int main(int argc, char** argv) {
             registry, redlock::PrometheusOptions{.labels = {{"service", "shop"}}, .resource_label = kind_of});
         redlock::Redlock locks{std::string_view{argv[1]}, options};
         std::cout << "http://" << address << "/metrics\n" << std::flush;
+        std::atomic<bool> has_lost{false};
         std::vector<std::jthread> workers;
         workers.reserve(4);
-        for (int i = 0; i < 4; ++i) workers.emplace_back([&] { work(locks, signals.token()); });
-        return 0;
+        for (int i = 0; i < 4; ++i) workers.emplace_back([&] { work(locks, signals.token(), has_lost); });
+        for (std::jthread& worker : workers) worker.join();
+        if (!has_lost) return 0;
+        // Without another scrape, this would look like an orderly exit, and no alert would fire.
+        std::cerr << "a lock was lost; staying up for a scrape\n";
+        example::pause(2 * scrape_interval, signals.token());
+        return 1;
     } catch (const std::exception& error) {
         return std::cerr << error.what() << '\n', 1;
     }

@@ -4,8 +4,13 @@
 groups:
   - name: redlock-library
     rules:
+      # After a loss, a program must stay up for a scrape. Otherwise its series are those of an orderly exit.
+      # increase() misses a loss before the first scrape, which creates the series at 1.
       - alert: RedlockLockLost
-        expr: increase(redlock_losses_total{reason!="renew_limit"}[5m]) > 0
+        expr: |
+          increase(redlock_losses_total{reason!="renew_limit"}[5m]) > 0
+          or (max_over_time(redlock_losses_total{reason!="renew_limit"}[5m]) > 0
+              unless count_over_time(redlock_losses_total[1d] offset 5m))
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} lost a lock while using it ({{ $labels.reason }})"
@@ -13,7 +18,10 @@ groups:
 
       # This is only a warning, because leaders of 0.4 and older count the end of each term here.
       - alert: RedlockRenewLimitReached
-        expr: increase(redlock_losses_total{reason="renew_limit"}[5m]) > 0
+        expr: |
+          increase(redlock_losses_total{reason="renew_limit"}[5m]) > 0
+          or (max_over_time(redlock_losses_total{reason="renew_limit"}[5m]) > 0
+              unless count_over_time(redlock_losses_total[1d] offset 5m))
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} lost a lock at its renew_limit"

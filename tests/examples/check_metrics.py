@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Lets a real Prometheus scrape examples/metrics. Every query of the dashboard must return data, and so must
-every library series in the alerting rules.
+every library series in the alerting rules. Then the program loses a lock.
 
   check_metrics.py PROGRAM
 
@@ -73,6 +73,23 @@ def start(processes, log, *words):
     processes.append(subprocess.Popen(words, stdout=log, stderr=log, stdin=subprocess.DEVNULL))
 
 
+def check_loss(service, sockets, prometheus, log):
+    """Deletes the locks until the service gives up. Prometheus must still get to see the loss."""
+    end = time.monotonic() + PATIENCE
+    while b"a lock was lost" not in log.read_bytes() or not values_of(prometheus, "redlock_losses_total > 0"):
+        if time.monotonic() > end or service.poll() is not None:
+            sys.exit("FAILED: the service does not stay up for a scrape after a loss")
+        for path in sockets:
+            with socket.socket(socket.AF_UNIX) as node:
+                node.connect(str(path))
+                node.sendall(b"DEL orders/0 orders/1 orders/2\r\n")
+                node.recv(64)
+        time.sleep(0.1)  # poll interval
+    service.terminate()
+    if service.wait() == 0:
+        sys.exit("FAILED: the service exits with 0 after a loss")
+
+
 def check(program, directory, processes, log):
     server = os.environ.get("REDIS_SERVER") or shutil.which("redis-server") or shutil.which("valkey-server")
     sockets = [directory / f"node{i}.sock" for i in range(3)]
@@ -86,6 +103,7 @@ def check(program, directory, processes, log):
     while not all(path.exists() for path in sockets):
         time.sleep(0.01)
     start(processes, log, program, ",".join(f"unix://{path}" for path in sockets), f"127.0.0.1:{target}")
+    service = processes[-1]
     start(processes, log, "prometheus", f"--config.file={directory}/prometheus.yml",
           f"--storage.tsdb.path={directory}/data", f"--web.listen-address=127.0.0.1:{port}")
     await_all(f"http://127.0.0.1:{port}")
@@ -97,6 +115,7 @@ def check(program, directory, processes, log):
     if differing:
         sys.exit(f"FAILED: docs/reference/metrics.md and the program disagree on {sorted(differing)}")
     print(f"{len(list(queries()))} queries have data")
+    check_loss(service, sockets, f"http://127.0.0.1:{port}", directory / "log")
 
 
 def main():

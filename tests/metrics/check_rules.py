@@ -37,6 +37,14 @@ def last(what, instance, values, file="f"):
 CASES = [
     ({'losses_total{reason="expired"}': STEP}, {4: "", 7: "LockLost", 15: ""}),
     ({'losses_total{reason="renew_limit"}': STEP}, {4: "", 7: "RenewLimitReached", 15: ""}),
+    # A service exits one scrape after its loss. That may be its first scrape.
+    ({'losses_total{reason="revoked"}': "0x5 1 stale"}, {4: "", 8: "LockLost", 15: ""}),
+    ({'losses_total{reason="revoked"}': "_x5 1 stale"}, {4: "", 8: "LockLost", 15: ""}),
+    ({'losses_total{reason="renew_limit"}': "_x5 1x20"}, {4: "", 8: "RenewLimitReached", 15: ""}),
+    # An old loss does not fire again after a gap in the scrapes.
+    ({'losses_total{reason="revoked"}': "1x9 stale _x20 1x9"}, {33: ""}),
+    # An orderly exit, of a service that held its lock at the last scrape.
+    ({'losses_total{reason="revoked"}': "0x5 stale", "held": "1x5 stale"}, {6: "", 8: "", 15: ""}),
     ({'other_lists_total{two_holders="possible"}': STEP}, {4: "", 7: "OtherList", 15: ""}),
     ({'other_lists_total{two_holders="not_yet"}': STEP}, {7: ""}),
     ({"renewals_late_total": STEP}, {4: "", 7: "RenewalLate", 15: ""}),
