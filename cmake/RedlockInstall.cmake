@@ -82,6 +82,13 @@ install(
   DESTINATION "${CMAKE_INSTALL_DATAROOTDIR}/licenses/redlock"
   COMPONENT redlock-dev)
 
+# The alerting rules and the dashboard. A vendored copy of the library may lack the examples.
+install(
+  FILES "${PROJECT_SOURCE_DIR}/examples/metrics/rules.yml" "${PROJECT_SOURCE_DIR}/examples/metrics/dashboard.json"
+  DESTINATION "${CMAKE_INSTALL_DATADIR}/redlock"
+  COMPONENT redlock-dev
+  OPTIONAL)
+
 # redlock.pc finds the prefix by a relative path if possible, so that an installed tree can be moved.
 if(IS_ABSOLUTE "${REDLOCK_INSTALL_PKGCONFIGDIR}"
    OR IS_ABSOLUTE "${CMAKE_INSTALL_INCLUDEDIR}"

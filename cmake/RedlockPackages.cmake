@@ -30,7 +30,8 @@ set(CPACK_DEBIAN_REDLOCK-DEV_PACKAGE_SUGGESTS "libssl-dev, libasio-dev, promethe
 if(NOT TARGET redlock_compiled AND CMAKE_INSTALL_LIBDIR STREQUAL "lib")
   set(CPACK_DEBIAN_REDLOCK-DEV_PACKAGE_ARCHITECTURE all)
 endif()
-set(CPACK_COMPONENT_REDLOCK-DEV_DESCRIPTION "This package contains the C++ headers and the CMake and pkg-config files.")
+set(CPACK_COMPONENT_REDLOCK-DEV_DESCRIPTION
+    "This package contains the C++ headers and the CMake and pkg-config files.\nIt also has alerting rules for Prometheus and a dashboard for Grafana.")
 
 if(redlock_compiled_type STREQUAL "SHARED_LIBRARY")
   list(APPEND CPACK_COMPONENTS_ALL redlock)

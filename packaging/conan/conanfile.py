@@ -36,7 +36,7 @@ class RedlockConan(ConanFile):
         self.version = header.split('#define REDLOCK_VERSION "')[1].split('"')[0]
 
     def export_sources(self):
-        for pattern in ("LICENSE", "include/*"):
+        for pattern in ("LICENSE", "include/*", "examples/metrics/*"):
             copy(self, pattern, self._checkout, os.path.join(self.export_sources_folder, "src"))
     # }
 
@@ -66,6 +66,8 @@ class RedlockConan(ConanFile):
     def package(self):
         copy(self, "LICENSE", self.source_folder, os.path.join(self.package_folder, "licenses"))
         copy(self, "*.hpp", os.path.join(self.source_folder, "include"), os.path.join(self.package_folder, "include"))
+        for name in ("rules.yml", "dashboard.json"):
+            copy(self, name, os.path.join(self.source_folder, "examples", "metrics"), os.path.join(self.package_folder, "res"))
 
     def package_info(self):
         self.cpp_info.set_property("cmake_file_name", "redlock")

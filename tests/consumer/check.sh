@@ -147,6 +147,9 @@ install)
     fi
     cmp -- "$source_dir/LICENSE" "$REDLOCK_PREFIX/share/licenses/redlock/LICENSE" ||
         fail 'the licence is not installed'
+    for file in rules.yml dashboard.json; do
+        cmp -- "$source_dir/examples/metrics/$file" "$REDLOCK_PREFIX/share/redlock/$file" || fail "$file is not installed"
+    done
     for component in redlock-dev tools; do
         "$cmake" --install "$REDLOCK_BINARY_DIR" --prefix "$scratch/component" --component $component
     done

@@ -10,7 +10,7 @@ mkdir -- "$1"
 mkdir -p -- "$1/my repository"
 out=$(cd -- "$1" && pwd)
 cd -- "$source_dir"
-cp -R -- .gitignore CMakeLists.txt LICENSE cmake include packaging src tools "$out/my repository"
+cp -R --parents -- .gitignore CMakeLists.txt LICENSE cmake examples/metrics include packaging src tools "$out/my repository"
 cp -R --parents -- tests/run.sh tests/runner "$out/my repository"
 cd -- "$out/my repository"
 

@@ -35,5 +35,6 @@ REDLOCK_NODES=unix:///tmp/node.sock redlock run a sh -c 'echo "token $REDLOCK_FE
 
 dpkg --listfiles redlock-tools | grep -E '/man1/redlock[.]1([.]gz)?$'
 dpkg --listfiles redlock-tools | grep -x /usr/share/bash-completion/completions/redlock
+[[ -s /usr/share/redlock/rules.yml && -s /usr/share/redlock/dashboard.json ]]
 dpkg --remove redlock-tools redlock-dev
 [[ ! -e /usr/include/redlock/redlock.hpp ]]

@@ -7,7 +7,7 @@
 
 code='include src cmake *CMakeLists.txt CMakePresets.json'
 library="$code !*README.md"
-installed="$library LICENSE tools/command"
+installed="$library LICENSE tools/command examples/metrics"
 
 # folders_of <suite>...
 folders_of() { echo "$library tests/support tests/shims" "${@/#/tests/}"; }
