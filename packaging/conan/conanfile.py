@@ -66,8 +66,9 @@ class RedlockConan(ConanFile):
     def package(self):
         copy(self, "LICENSE", self.source_folder, os.path.join(self.package_folder, "licenses"))
         copy(self, "*.hpp", os.path.join(self.source_folder, "include"), os.path.join(self.package_folder, "include"))
+        metrics = os.path.join(self.source_folder, "examples", "metrics")
         for name in ("rules.yml", "dashboard.json"):
-            copy(self, name, os.path.join(self.source_folder, "examples", "metrics"), os.path.join(self.package_folder, "res"))
+            copy(self, name, metrics, os.path.join(self.package_folder, "res"))
 
     def package_info(self):
         self.cpp_info.set_property("cmake_file_name", "redlock")

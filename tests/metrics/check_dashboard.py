@@ -34,7 +34,8 @@ CASES = [
     # An idle client has not noticed the outage.
     ("Nodes up", clients("ABC", "Abc", "Abc"), [1, 3, 2]),
     ("Locks lost", {}, [0]),
-    ("Locks lost", {"losses_total" + EXPIRED: "3x90", "losses_total" + REVOKED: "1x50 2x9"}, [{EXPIRED: 0, REVOKED: 1}]),
+    ("Locks lost", {"losses_total" + EXPIRED: "3x90", "losses_total" + REVOKED: "1x50 2x9"},
+     [{EXPIRED: 0, REVOKED: 1}]),
     ("Locks lost", {"losses_total" + REVOKED: "_x50 1 stale"}, [{REVOKED: 1}]),
     ("Late renewals", {}, [0]),
     ("Late renewals", {"renewals_late_total": "1x50 2x9"}, [1]),

@@ -14,12 +14,11 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 inline void report_will(EventQueue* events, WillEvent::Kind kind, const std::filesystem::path& path,
                         std::string_view detail = {}) noexcept {
     if (events == nullptr) return;
-    constexpr std::string_view prefix = "redlock: ";  // of an exception's text
     events->post(&Observer::on_will, [&] {
         WillEvent event;
         event.kind = kind;
         event.path = path.native();
-        event.detail = detail.substr(detail.starts_with(prefix) ? prefix.size() : 0);
+        event.detail = detail;
         return event;
     });
 }
