@@ -26,6 +26,13 @@ descriptors() {
     raise --nofile 4 "$pattern" "$redlock" run -n --ttl 2s a true
     raise --nofile 4 "$pattern" "$redlock" inspect b
     raise --nofile 4 "$pattern" "$redlock" list
+    # The first limit that lets it start leaves no descriptor for the lookup, so it connects nowhere.
+    local limit said
+    for ((limit = 4; limit < 40; ++limit)); do
+        said=$(prlimit --nofile=$limit "$redlock" --nodes redis://localhost:1 check 2>&1) || true
+        [[ $said != CRITICAL* ]] || break
+    done
+    [[ $said == *'see ulimit -n'* ]] || fail "a lookup without a descriptor says: $said"
 }
 
 # The limit counts all tasks of a user, and does not apply to root.

@@ -103,8 +103,11 @@ class Lookups {
         addrinfo hints{};
         hints.ai_socktype = SOCK_STREAM;
         addrinfo* list = nullptr;
+        errno = 0;
         const int error = ::getaddrinfo(host.c_str(), nullptr, &hints, &list);
-        if (error == EAI_SYSTEM) return {{}, words_for_error(errno), true};
+        // If glibc cannot open its files, it says that the name is unknown.
+        if (error == EAI_SYSTEM || (error != 0 && (errno == EMFILE || errno == ENFILE)))
+            return {{}, joined({"the lookup failed: ", words_for_error(errno)}), true};
         LookupOutcome outcome;
         for (const addrinfo* entry = list; entry != nullptr; entry = entry->ai_next) {
             std::array<char, NI_MAXHOST> text{};
