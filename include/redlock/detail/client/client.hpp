@@ -29,7 +29,7 @@ class Client : public Locker<>, public CallHost {
     Client(std::unique_ptr<TransportBase> transport, std::unique_ptr<const ClockBase> clock,
            const Options& all)
         : Locker<>{std::move(transport), std::move(clock), all}, CallHost{static_cast<Locker<>&>(*this)} {
-        if (all.io_thread) io_thread_.start([this] { run_io_thread(); }, "the I/O thread (io_thread)");
+        if (all.io_thread) io_thread_.start([this] { run_io_thread(); }, "the I/O thread");
     }
 
     /// Call this before anything else. `owner` keeps this object alive.

@@ -51,7 +51,7 @@ struct CredentialsAnswer {
         answer.credentials = credentials(endpoint);
         answer.error = problem_with(answer.credentials);
     } catch (const std::exception& error) {
-        answer.error = words_for(error);
+        answer.error = error.what();
         if (answer.error.empty()) answer.error = "an exception without a message";
     } catch (...) {
         answer.error = "an exception that is not a std::exception";
