@@ -255,6 +255,15 @@ TEST(LogTo, writes_a_negative_time_as_a_number) {
     EXPECT_EQ(detail::in_seconds(-1250ms), "-1.2 s");
 }
 
+TEST(LogTo, does_not_doubt_a_release_if_a_quorum_lacks_the_key) {
+    Lines lines;
+    ReleasedEvent event;
+    event.failure = errc::unknown;
+    event.nodes = {{"a", Vote::granted, ""}, {"b", Vote::denied, ""}, {"c", Vote::unreachable, ""}};
+    log_to([&](Level, std::string_view text) { lines.emplace_back(text); }, Level::info)->on_released(event);
+    EXPECT_EQ(lines, Lines{});
+}
+
 TEST(LogTo, leaves_out_what_is_below_the_level) {
     World world{3};
     std::size_t count = 0;

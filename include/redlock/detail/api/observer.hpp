@@ -2,6 +2,7 @@
 // Formats events as log lines. Included at the end of observer.hpp.
 #pragma once
 
+#include <cstddef>
 #include <functional>
 #include <initializer_list>
 #include <memory>
@@ -15,8 +16,8 @@
 #include "redlock/detail/api/result.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/inline.hpp"
-#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/times.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
 
 namespace redlock { inline namespace v0_6 {
 
@@ -102,12 +103,18 @@ class LogObserver final : public Observer {
         const std::string_view how = event.way == Way::unlocked    ? "unlocked "
                                      : event.way == Way::passed_on ? "passed on "
                                                                    : "handed over ";
-        const std::string_view doubt =
-            event.failure ? "; no quorum confirmed it, so it may last until its ttl ends" : "";
-        write(!event.failure               ? Level::debug
-              : are_only_slow(event.nodes) ? Level::info
-                                           : Level::warning,
-              {how, in_quotes(event.resources), " after ", in_ms(event.held_for), doubt,
+        std::size_t without_key = 0;
+        std::size_t slow = 0;  // if one of these never answers, it gets a warning of its own
+        for (const NodeReport& node : event.nodes) {
+            if (node.vote == Vote::granted || node.vote == Vote::denied) ++without_key;
+            if (node.vote == Vote::timeout || node.vote == Vote::pending) ++slow;
+        }
+        const std::size_t quorum = quorum_of(event.nodes.size());
+        const bool is_free = !event.failure || without_key >= quorum;
+        const Level if_doubtful = without_key + slow >= quorum ? Level::info : Level::warning;
+        write(is_free ? Level::debug : if_doubtful,
+              {how, in_quotes(event.resources), " after ", in_ms(event.held_for),
+               is_free ? "" : "; no quorum confirmed it, so it may last until its ttl ends",
                votes_in_words(event.nodes)});
     }
     void on_not_covered(const NotCoveredEvent& event) override {
@@ -179,15 +186,6 @@ class LogObserver final : public Observer {
             case Health::quarantined: return {" does not vote: ", " is up and votes: its quarantine is over"};
         }
         return {"", " is up"};
-    }
-
-    /// Returns true if a quorum may still say yes. A node that never answers gets a warning of its own.
-    [[nodiscard]] static bool are_only_slow(const std::vector<NodeReport>& nodes) {
-        return 2 * count_if(nodes,
-                            [](const NodeReport& node) {
-                                return node.vote == Vote::granted || node.vote == Vote::timeout;
-                            }) >
-               nodes.size();
     }
 
     void write(Level level, std::initializer_list<Part> parts) {
