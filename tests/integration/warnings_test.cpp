@@ -65,6 +65,28 @@ TEST(RealFaults, R78_a_server_that_never_answers_the_login_hangs) {
     EXPECT_THAT(log.at_end(), ElementsAre(HasSubstr("SLOWLOG")));
 }
 
+TEST(RealFaults, R78_a_server_that_keeps_closing_idle_connections_is_not_down) {
+    RedisServer server{{.append_only = true}};
+    const Warnings log;
+    {
+        Redlock locks{server.uri(), log.added_to(patient())};
+        for (int i = 0; i < 8; ++i) {
+            EXPECT_TRUE(locks.lock("name", {.wait = patience}).value().unlock());
+            server.query({"CLIENT", "KILL", "TYPE", "normal"});
+        }
+    }
+    EXPECT_THAT(log.at_end(), IsEmpty());
+}
+
+TEST(RealFaults, R78_a_withdrawn_right_is_not_blamed_on_the_address) {
+    RedisServer server{{.append_only = true}};
+    const Warnings log;
+    Redlock locks{server.uri(), log.added_to(patient())};
+    warm_up(locks);
+    server.query({"ACL", "SETUSER", "default", "-@scripting"});
+    work_until_logged(locks, log, "fix: give the user the rights");
+}
+
 std::vector<std::string> ttl_warnings(const std::vector<std::string>& uris, std::chrono::milliseconds ttl,
                                       std::chrono::milliseconds extension) {
     Options options = patient();
@@ -129,6 +151,19 @@ TEST(Misuse, a_thread_that_waits_for_its_own_name_gets_one_warning) {
     });
     EXPECT_THAT(lines, ElementsAre(HasSubstr("waits for 'same'"), HasSubstr("'listed'"), HasSubstr("'read'"),
                                    HasSubstr("'written'"), HasSubstr("'pool'")));
+}
+
+TEST(Misuse, a_second_read_lock_behind_a_writer_gets_a_warning) {
+    const auto lines = thread_warnings([](Redlock& locks) {
+        SharedMutex outer{locks, "name"};
+        SharedMutex inner{locks, "name"};
+        const std::shared_lock reader{outer};
+        const std::jthread writer{[&](const std::stop_token& stop) {
+            EXPECT_FALSE(got(locks.lock("name", {.wait = 60s, .stop = stop})));
+        }};
+        EXPECT_TRUE(eventually(patience, [&] { return !std::shared_lock{inner, 200ms}.owns_lock(); }));
+    });
+    EXPECT_THAT(lines, ElementsAre(HasSubstr("waits for 'name'")));
 }
 
 TEST(Misuse, a_thread_that_does_not_wait_for_itself_gets_no_warning) {

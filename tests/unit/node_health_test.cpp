@@ -137,6 +137,27 @@ TEST_F(NodeLog, R78_a_nearly_full_node_has_one_fault) {
     EXPECT_THAT(warnings(), ElementsAre(HasSubstr("refuses"), HasSubstr("accepts requests again")));
 }
 
+TEST_F(NodeLog, R78_the_last_line_names_the_present_cause) {
+    be_full_for(100ms);
+    world[0]->says = [](const Request& /*request*/) { return ModelReply::error("MISCONF no disk"); };
+    work_for(3s);
+    world.refuse(0);
+    work_for(3s);
+    EXPECT_THAT(warnings(),
+                ElementsAre(HasSubstr("maxmemory"), HasSubstr("free space"), HasSubstr("is down")));
+}
+
+TEST_F(NodeLog, R78_a_client_that_is_only_denied_sees_the_end_of_BUSY) {
+    work_for(100ms);
+    for (std::size_t i = 0; i < 3; ++i) world.put(i, "taken", "another", 1h);
+    world[0]->says = [](const Request& /*request*/) { return ModelReply::error("BUSY with a script"); };
+    for (int i = 0; i < 5; ++i, world.clock.advance(1s)) {
+        EXPECT_FALSE(got(locks().try_lock("taken", 10s)));
+        world[0]->says = nullptr;
+    }
+    EXPECT_THAT(warnings(), ElementsAre(HasSubstr("SCRIPT KILL"), HasSubstr("accepts requests again")));
+}
+
 TEST_F(NodeLog, R78_a_restart_ends_with_its_quarantine) {
     options.restart_quarantine = 10s;
     work_for(100ms);

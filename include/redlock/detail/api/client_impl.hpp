@@ -26,7 +26,6 @@
 #include "redlock/detail/check/survey.hpp"
 #include "redlock/detail/client/arguments.hpp"
 #include "redlock/detail/client/client.hpp"
-#include "redlock/detail/client/mutex_holders.hpp"
 #include "redlock/detail/client/ownership.hpp"
 #include "redlock/detail/client/running_call.hpp"
 #include "redlock/detail/protocol/margin.hpp"
@@ -50,7 +49,9 @@ class ClientImpl final : public ClientInterface {
 
     [[nodiscard]] const Options& options() const noexcept override { return client_.options(); }
     [[nodiscard]] const ClockBase& clock() const noexcept override { return engine_.clock(); }
-    [[nodiscard]] Ref<MutexHolders> mutex_holders() const noexcept override { return mutex_holders_; }
+    [[nodiscard]] Ref<MutexHolders> mutex_holders() const noexcept override {
+        return client_.reporter() ? client_.reporter()->mutex_holders() : nullptr;
+    }
 
     [[nodiscard]] std::optional<Failure> check_call(const Resources& resources,
                                                     const LockOptions& how) const override {
@@ -370,8 +371,6 @@ class ClientImpl final : public ClientInterface {
 
     Client<> client_;
     Engine& engine_ = client_.engine();
-    const Ref<MutexHolders> mutex_holders_ =
-        options().observer ? make_ref<MutexHolders>(*engine_.context().events()) : nullptr;
 };
 
 template <class>

@@ -20,7 +20,7 @@
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/stop_token.hpp"
-#include "redlock/detail/client/mutex_holders.hpp"
+#include "redlock/detail/lock/mutex_holders.hpp"
 #include "redlock/mutex.hpp"
 
 namespace redlock { inline namespace v0_6 {

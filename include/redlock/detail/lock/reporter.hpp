@@ -14,6 +14,7 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/lease.hpp"
+#include "redlock/detail/lock/mutex_holders.hpp"
 #include "redlock/detail/nodes/context.hpp"
 #include "redlock/detail/nodes/event_queue.hpp"
 #include "redlock/detail/protocol/lock_spec.hpp"
@@ -32,6 +33,8 @@ class Reporter {
 
     explicit Reporter(const Scheduler& scheduler)
         : context_{scheduler.context()}, scheduler_{scheduler}, queue_{context_.events()} {}
+
+    [[nodiscard]] const Ref<MutexHolders>& mutex_holders() const noexcept { return mutex_holders_; }
 
     // ---- acquiring ---------------------------------------------------------------------------------
 
@@ -71,6 +74,7 @@ class Reporter {
     /// The call counts as waiting until on_wait_ended().
     void on_waiting(const LockSpecPtr& spec) const noexcept {
         queue_->add_waiting(1);
+        mutex_holders_->on_waiting(*spec);
         post(&Observer::on_waiting, spec, [](const auto& /*event*/) {});
     }
     void on_wait_ended() const noexcept { queue_->add_waiting(-1); }
@@ -215,6 +219,7 @@ class Reporter {
     const Context& context_;
     const Scheduler& scheduler_;
     const Ref<EventQueue> queue_;
+    const Ref<MutexHolders> mutex_holders_ = make_ref<MutexHolders>(*queue_);
     mutable std::atomic<unsigned> reasons_reported_{0};  ///< a bit for each NotCoveredEvent::Reason
 };
 

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -35,6 +36,7 @@ class NodeHealth {
 
     void on_login() {
         silent_since_.reset();
+        last_disconnect_.clear();
         if (std::exchange(server_, eligibility_.server()) != eligibility_.server()) {
             if (state_ == State::healthy) report(State::healthy);
             needed_ = Proof::none;
@@ -44,33 +46,24 @@ class NodeHealth {
         settle();
     }
 
-    void on_connect_failed(const Fault& fault) {
-        State state = state_for(fault);
-        if (fault.vote == Vote::timeout) {
-            if (!silent_since_) silent_since_ = context_.now() + -context_.options().connect_timeout;
-            if (is_absent() || !has_passed(*silent_since_ + silence_limit(), context_.now())) return;
-            if (fault.cause == Cause::silent_login) state = State::hung;
-        }
-        calm_at_.reset();
-        fail(state, Proof::reply, fault);
+    void on_disconnect(const Fault& fault, bool was_up, const RequestQueue& in_flight) {
+        last_disconnect_ = fault.text;
+        was_up ? on_connection_lost(fault, in_flight) : on_connect_failed(fault);
     }
 
-    /// Proxies, failovers and R19 end the connections of healthy nodes. So the next connect decides, unless
-    /// this is the second connection in a row that has ended with a lock's request in flight.
-    void on_connection_lost(const Fault& fault, const RequestQueue& in_flight) {
-        silent_since_.reset();
-        if (fault.vote == Vote::refused) return fail(State::refusing, Proof::extension, fault);
-        if (!in_flight.has_waited({}, context_.now()) || std::exchange(has_voted_, false)) return;
-        fail(fault.vote == Vote::timeout ? State::hung : State::down, Proof::vote, fault);
+    /// The transport waits before its next connect. If the last one failed at once, this is the only sign.
+    void on_backoff(const Fault& fault) {
+        if (fault.cause != Cause::closed_idle && fault.text != last_disconnect_) on_connect_failed(fault);
     }
 
     void on_answer(const Command& command, const Ballot& answer) {
         silent_since_.reset();
-        const Proof at_best = proof_in_yes(command);
-        if (at_best >= Proof::vote) has_voted_ = true;
-        prove(answer.vote == Vote::granted ? at_best : std::min(at_best, Proof::vote));
-        if (answer.vote == Vote::refused && at_best > Proof::vote && is_about_node(answer.text))
-            on_refusal(at_best, answer.text);
+        prove(Proof::reply);
+        const Proof at_best = proof_in_yes(command.kind());
+        if (at_best == Proof::reply) return;
+        has_voted_ = true;
+        if (answer.vote != Vote::refused) return prove(answer.vote == Vote::granted ? at_best : Proof::vote);
+        if (is_about_node(answer.text)) on_refusal(at_best, answer.text);
     }
 
     /// Call it after each poll while the node is connected. The replies up to `read_until` have been read,
@@ -84,12 +77,7 @@ class NodeHealth {
             const auto round_time = Patience{}.round_time(round_trip, context_.options());
             silent_since_ = last_of(*silent_since_, context_.now() + (round_time - silence_limit()));
         }
-        if (const auto due = hangs_at(); due && has_passed(*due, read_until)) {
-            const auto limit = std::chrono::floor<std::chrono::milliseconds>(silence_limit());
-            calm_at_.reset();
-            fail(State::hung, Proof::reply,
-                 {Vote::timeout, joined({"no answer for ", limit.count(), " ms"})});
-        }
+        if (const auto due = hangs_at(); due && has_passed(*due, read_until)) hang();
         settle();
     }
 
@@ -112,22 +100,21 @@ class NodeHealth {
     /// reply, a replica denies, and a full node extends.
     enum class Proof : std::uint8_t { none, reply, vote, extension, grant };
 
-    /// A nearly full node grants and refuses by turns, so its fault lasts this long after the last refusal.
+    /// A nearly full node grants and refuses by turns, and one with too many clients fails in two ways. So a
+    /// refusal ends, and a cause gives way to another, only if it has not been seen for this long.
     static constexpr GrowingDelay calm_time{std::chrono::seconds{2}, std::chrono::minutes{1}, 4};
 
-    [[nodiscard]] static Proof proof_in_yes(const Command& command) noexcept {
-        switch (command.kind()) {
-            case Command::Kind::acquire:
-            case Command::Kind::restore: return Proof::grant;
-            case Command::Kind::extend: return Proof::extension;
-            default: return command.script() != nullptr ? Proof::vote : Proof::reply;
-        }
+    [[nodiscard]] static Proof proof_in_yes(Command::Kind kind) noexcept {
+        if (kind == Command::Kind::acquire || kind == Command::Kind::restore) return Proof::grant;
+        return kind == Command::Kind::extend ? Proof::extension : Proof::reply;
     }
 
-    /// A server that loads its data is still restarting.
-    [[nodiscard]] static State state_for(const Fault& fault) {
-        return fault.vote == Vote::refused && !has_code(fault.text, "LOADING") ? State::refusing
-                                                                               : State::down;
+    /// An error may stop only the script that got it, every write, or every script.
+    [[nodiscard]] static Proof proof_against(std::string_view error, Proof refused) {
+        for (const std::string_view code : {"MISCONF", "NOREPLICAS", "READONLY"}) {
+            if (has_code(error, code)) return Proof::extension;
+        }
+        return begins_with_any(error, {"OOM", "ERR"}) ? refused : Proof::vote;
     }
 
     [[nodiscard]] bool is_absent() const noexcept { return state_ == State::down || state_ == State::hung; }
@@ -137,25 +124,59 @@ class NodeHealth {
                         2 * round_trip_);
     }
 
+    void on_connect_failed(const Fault& fault) {
+        if (fault.vote == Vote::timeout) {
+            if (!silent_since_) silent_since_ = context_.now() + -context_.options().connect_timeout;
+            if (const auto due = hangs_at(); !due || !has_passed(*due, context_.now())) return;
+            if (fault.cause == Cause::silent_login) return hang();
+        }
+        const bool is_starting = has_code(fault.text, "LOADING");
+        fail(fault.vote == Vote::refused && !is_starting ? State::refusing : State::down, Proof::reply,
+             fault);
+    }
+
+    /// Proxies, failovers and R19 end the connections of healthy nodes. So the next connect decides, unless
+    /// this is the second connection in a row that has ended with a lock's request in flight.
+    void on_connection_lost(const Fault& fault, const RequestQueue& in_flight) {
+        silent_since_.reset();
+        if (fault.vote == Vote::refused)
+            return fail(State::refusing, proof_against(fault.text, Proof::vote), fault);
+        if (!in_flight.has_waited({}, context_.now()) || std::exchange(has_voted_, false)) return;
+        fail(fault.vote == Vote::timeout ? State::hung : State::down, Proof::vote, fault);
+    }
+
     void on_refusal(Proof refused, std::string_view error) {
         const TimePoint now = context_.now();
-        if (state_ != State::refusing) {
-            refusals_.on_failure(now);
-            report(State::refusing, error, request_remedy(error, endpoint()));
-        }
-        const bool may_spare_extensions = has_code(error, "OOM") || is_lasting_refusal(error);
-        needed_ = std::max(needed_, may_spare_extensions ? refused : Proof::extension);
+        if (state_ != State::refusing) refusals_.on_failure(now);
+        note_cause(State::refusing, error, request_remedy(error, endpoint()));
+        needed_ = std::max(needed_, proof_against(error, refused));
         calm_at_ = now + calm_time.after(refusals_.flaps(now));
         refusals_.steady_from(*calm_at_);
     }
 
-    /// Connects may fail in different ways by turns, so each state is reported once until the fault ends.
+    void hang() {
+        const auto limit = std::chrono::floor<std::chrono::milliseconds>(silence_limit());
+        fail(State::hung, Proof::reply, {Vote::timeout, joined({"no answer for ", limit.count(), " ms"})});
+    }
+
     void fail(State state, Proof needed, const Fault& fault) {
-        needed_ = needed;
         silent_since_.reset();
-        const unsigned bit = 1U << static_cast<unsigned>(state);
-        if ((std::exchange(reported_, reported_ | bit) & bit) != 0) return;
-        report(state, fault.text, connection_remedy(fault, endpoint()));
+        if (!note_cause(state, fault.text, connection_remedy(fault, endpoint()))) return;
+        needed_ = needed;
+        calm_at_.reset();
+    }
+
+    /// Reports a new cause, which is one with another remedy. Returns false if the previous cause stands.
+    bool note_cause(State state, std::string_view detail, std::string_view remedy) {
+        const TimePoint now = context_.now();
+        if (state != state_ || remedy != remedy_) {
+            if (causes_ > 0 && !has_passed(seen_at_ + calm_time.after(causes_ / 3), now)) return false;
+            ++causes_;
+            remedy_ = remedy;
+            report(state, detail, remedy);
+        }
+        seen_at_ = now;
+        return true;
     }
 
     void prove(Proof proof) noexcept {
@@ -166,7 +187,7 @@ class NodeHealth {
     void settle() {
         if (needed_ != Proof::none || (calm_at_ && !has_passed(*calm_at_, context_.now()))) return;
         calm_at_.reset();
-        reported_ = 0;
+        causes_ = 0;
         const auto quarantine = eligibility_.quarantine(context_.clock());
         if (!quarantine || (quarantine->is_for_mark && !owner_.knows_quorum())) {
             if (state_ != State::healthy) report(State::healthy);
@@ -198,13 +219,16 @@ class NodeHealth {
     const std::size_t index_;
 
     State state_ = State::healthy;  ///< as last reported
-    unsigned reported_ = 0;         ///< a bit for each state that fail() has reported in this fault
+    std::string remedy_;            ///< for the cause that was last reported
+    TimePoint seen_at_{};           ///< when that cause last showed
+    std::uint32_t causes_ = 0;      ///< how many were reported in this fault
     Proof needed_ = Proof::none;    ///< what ends the fault
     std::optional<TimePoint> calm_at_;
     FlapDamper refusals_{calm_time.longest};
     std::optional<TimePoint> silent_since_;
     bool is_written_ = false;  ///< a poll has ended since on_asked()
     std::chrono::nanoseconds round_trip_{0};
+    std::string last_disconnect_;
     std::optional<std::uint64_t> server_;  ///< of the last login
     bool has_voted_ = true;                ///< since a connection last ended with a request in flight
 };

@@ -66,12 +66,12 @@ class NodeReporter {
 
     void on_disconnect(const Fault& fault, bool was_up, const RequestQueue& in_flight) {
         on_down(fault.text);
-        was_up ? health.on_connection_lost(fault, in_flight) : health.on_connect_failed(fault);
+        health.on_disconnect(fault, was_up, in_flight);
     }
 
-    /// The transport takes no request. If a connect fails at once, this is the only sign of it.
+    /// The transport takes no request.
     void on_unusable(const Fault& fault, bool is_up) {
-        if (!is_up && (server_ || fault_ != fault.text)) health.on_connect_failed(fault);
+        if (!is_up) health.on_backoff(fault);
         on_down(fault.text);
     }
 

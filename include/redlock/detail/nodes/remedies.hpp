@@ -29,6 +29,9 @@ template <std::size_t Count>
     return otherwise;
 }
 
+inline constexpr std::string_view rights_remedy =
+    "give the user the rights that docs/operate/access.md lists";
+inline constexpr std::string_view loading_remedy = "wait until the server has loaded its data";
 inline constexpr std::string_view busy_remedy = "find the long-running script; SCRIPT KILL ends it";
 inline constexpr std::string_view silent_end_remedy =
     "if it requires TLS: rediss:// in the URI (or rediss+sentinel://, rediss+cluster://), and Options::tls; "
@@ -162,7 +165,8 @@ inline constexpr std::string_view silent_end_remedy =
         Remedy{"select", "ACL SETUSER <user> +select, or no database in the URI"},
         Remedy{"SELECT", "no database in the URI: the server has none"},
         Remedy{"max number of clients", "raise maxclients on the server, or close connections"},
-        Remedy{"LOADING", "wait until the server has loaded its data"},
+        Remedy{"NOPERM", rights_remedy},
+        Remedy{"LOADING", loading_remedy},
         Remedy{"BUSY", busy_remedy},
     };
     return remedy_for(fault, server_remedies,
@@ -214,16 +218,17 @@ inline constexpr std::string_view slot_moving_remedy =
 
 /// For a node that accepts the login, but answers a request with this error.
 [[nodiscard]] inline std::string_view request_remedy(std::string_view error, std::string_view endpoint) {
-    constexpr std::string_view rights = "give the user the rights that redlock check NAME lists";
     constexpr std::array remedies{
         Remedy{"READONLY ", replica_remedy},
+        Remedy{"MASTERDOWN ", replica_remedy},
+        Remedy{"LOADING ", loading_remedy},
         Remedy{"OOM ", full_memory_remedy},
         Remedy{"MISCONF ", "free space on its disk, or correct the permissions of its directory"},
         Remedy{"NOREPLICAS ", "start its replicas, or lower min-replicas-to-write"},
         Remedy{"BUSY ", busy_remedy},
-        Remedy{"NOPERM ", rights},
-        Remedy{"ACL failure in script", rights},
-        Remedy{"The user executing the script", rights},
+        Remedy{"NOPERM ", rights_remedy},
+        Remedy{"ACL failure in script", rights_remedy},
+        Remedy{"The user executing the script", rights_remedy},
         Remedy{"CLUSTERDOWN ",
                "see redis-cli --cluster check; with cluster-require-full-coverage no, a failed shard stops "
                "only its own slots"},
@@ -267,7 +272,8 @@ inline constexpr std::string_view slot_moving_remedy =
     };
     const bool is_cluster = is_cluster_uri(endpoint);
     const bool is_from_seeds = fault.cause == Cause::seeds;
-    if (has_code(fault.text, "READONLY") || is_cluster_error(fault.text))
+    if (has_code(fault.text, "READONLY") || has_code(fault.text, "MASTERDOWN") ||
+        is_cluster_error(fault.text))
         return std::string{request_remedy(fault.text, endpoint)};
     if (const auto remedy = remedy_of_cause(fault, is_cluster); !remedy.empty()) return std::string{remedy};
     if (fault.vote == Vote::refused)

@@ -75,6 +75,7 @@ enum class Cause : std::uint8_t {
     same_server,
     no_scripts,
     backlog_full,
+    closed_idle,   ///< the node has closed a connection that had no request
     silent_login,  ///< the host has accepted the connection, but the server does not answer
 };
 

@@ -202,7 +202,8 @@ class Connection {
                 return false;
             }
         }
-        if (received == Received::Kind::end) fault_.set({Vote::unreachable, closed_by_node});
+        if (received == Received::Kind::end)
+            fault_.set({Vote::unreachable, closed_by_node, Cause::closed_idle});
         return received == Received::Kind::nothing;
     }
 

@@ -30,8 +30,12 @@ class MutexHolders final : public Counted {
     /// This thread has locked the Mutex.
     void add(const Resources& mutex, const LeasePtr& lease) noexcept try {
         const std::lock_guard lock{mutex_};
-        for (std::size_t i = 0; i < mutex.names().size(); ++i)
+        for (std::size_t i = 0; i < mutex.names().size(); ++i) {
+            for (auto [at, end] = holds_.equal_range(mutex.names()[i]); at != end; ++at) {
+                if (at->second.thread == std::this_thread::get_id()) at->second.is_read_again = false;
+            }
             holds_.emplace(mutex.names()[i], Hold{&mutex, i, std::this_thread::get_id(), lease});
+        }
     } catch (const std::bad_alloc&) {  // there will be no warning
     }
 
@@ -54,13 +58,20 @@ class MutexHolders final : public Counted {
             std::size_t places = wanted.permits().value_or(1);
             for (auto [at, end] = holds_.equal_range(wanted.names()[i]); at != end; ++at) {
                 Hold& hold = at->second;
-                if (!hold.keeps_this_thread_from(wanted, i, now) || --places > 0) continue;
-                if (std::exchange(hold.is_reported, true)) return;
-                return events_->post_misuse(MisuseEvent::Kind::waits_for_itself, [&] {
-                    return joined({"a thread waits for ", in_quotes(wanted.names()[i]),
-                                   ", which it already holds through a Mutex; fix: lock it only once, "
-                                   "because a Mutex is not recursive"});
-                });
+                if (!hold.is_own_and_in(wanted, now)) continue;
+                hold.is_read_again = hold.reads() && wanted.is_shared(i);
+                if (!hold.is_read_again && --places == 0) return report_wait(hold);
+            }
+        }
+    }
+
+    /// A call has to wait. A second read lock waits for the first only if a writer has come between them.
+    void on_waiting(const LockSpec& spec) noexcept {
+        if (!spec.has_readers()) return;
+        const std::lock_guard lock{mutex_};
+        for (const std::string& name : spec.resources) {
+            for (auto [at, end] = holds_.equal_range(name); at != end; ++at) {
+                if (at->second.is_read_again) report_wait(at->second);
             }
         }
     }
@@ -80,16 +91,30 @@ class MutexHolders final : public Counted {
         std::size_t index = 0;  ///< of the name in `mutex`
         std::thread::id thread;
         LeasePtr lease;
+        bool is_read_again = false;  ///< the thread is asking for a second read lock
         bool is_reported = false;
 
-        [[nodiscard]] bool keeps_this_thread_from(const Resources& wanted, std::size_t i,
-                                                  TimePoint now) const {
-            if (thread != std::this_thread::get_id() || !lease->is_valid_at(now)) return false;
+        [[nodiscard]] bool reads() const noexcept {
             const LockSpec& held = lease->current_spec();
-            if (held.pool || wanted.permits()) return held.pool && held.permit < wanted.permits();
-            return !(wanted.is_shared(i) && held.has_readers() && held.modes[index] == '1');
+            return held.has_readers() && held.modes[index] == '1';
+        }
+
+        /// A pool and a lock of the same name have different keys.
+        [[nodiscard]] bool is_own_and_in(const Resources& wanted, TimePoint now) const {
+            if (thread != std::this_thread::get_id() || !lease->is_valid_at(now)) return false;
+            return lease->spec->pool ? lease->spec->permit < wanted.permits() : !wanted.permits();
         }
     };
+
+    void report_wait(Hold& hold) const noexcept {
+        if (std::exchange(hold.is_reported, true)) return;
+        events_->post_misuse(MisuseEvent::Kind::waits_for_itself, [&] {
+            return joined(
+                {"a thread waits for ", in_quotes(hold.mutex->names()[hold.index]),
+                 ", which it already holds through a Mutex; fix: lock it only once, because a Mutex "
+                 "is not recursive"});
+        });
+    }
 
     const Ref<EventQueue> events_;
     std::mutex mutex_;
