@@ -151,11 +151,14 @@ TEST_F(NodeLog, R78_a_client_that_is_only_denied_sees_the_end_of_BUSY) {
     work_for(100ms);
     for (std::size_t i = 0; i < 3; ++i) world.put(i, "taken", "another", 1h);
     world[0]->says = [](const Request& /*request*/) { return ModelReply::error("BUSY with a script"); };
+    world.hang(0);  // Redis says BUSY only after some seconds
+    work_for(1300ms);
+    world.resume(0);
     for (int i = 0; i < 5; ++i, world.clock.advance(1s)) {
         EXPECT_FALSE(got(locks().try_lock("taken", 10s)));
         world[0]->says = nullptr;
     }
-    EXPECT_THAT(warnings(), ElementsAre(HasSubstr("SCRIPT KILL"), HasSubstr("accepts requests again")));
+    EXPECT_THAT(warnings(), ElementsAre(HasSubstr("hangs"), HasSubstr("SCRIPT KILL"), HasSubstr("accepts requests again")));
 }
 
 TEST_F(NodeLog, R78_a_restart_ends_with_its_quarantine) {

@@ -147,7 +147,8 @@ class NodeHealth {
 
     void on_refusal(Proof refused, std::string_view error) {
         const TimePoint now = context_.now();
-        if (state_ != State::refusing) refusals_.on_failure(now);
+        if (is_absent()) causes_ = 0;  // that cause is certainly over
+        if (!calm_at_) refusals_.on_failure(now);
         note_cause(State::refusing, error, request_remedy(error, endpoint()));
         needed_ = std::max(needed_, proof_against(error, refused));
         calm_at_ = now + calm_time.after(refusals_.flaps(now));
