@@ -3,7 +3,9 @@
 #pragma once
 
 #include <chrono>
+#include <cstdint>
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "redlock/task.hpp"
@@ -28,6 +30,7 @@ class FairCaller {
         if (visit_.call().client != client_.index_) return;
         client_.start(pay_visit(visit_.call()));
         if (plan_.visitor == Plan::Visitor::freezes) client_.start(freeze());
+        for (std::uint32_t i = 0; i < plan_.small_pool_calls; ++i) client_.start(use_small_pool());
     }
 
    private:
@@ -72,6 +75,33 @@ class FairCaller {
         co_return true;
     }
 
+    /// It begins before the busy processes, and ends after them.
+    Task<bool> use_small_pool() {
+        co_await sleep(std::chrono::seconds{2});
+        if (client_.is_over_) co_return false;
+        const LockSpecs::Ptr spec = client_.specs_.permit_of(1);
+        const Plan::Call call{.wait = plan_.ttl};
+        SimLeasePtr lease = co_await acquire(spec, call);
+        if (!lease || client_.is_over_) co_return false;
+        visit_.on_granted(0);
+        while (!client_.is_over_ && visit_.has_busy_callers()) co_await sleep(std::chrono::seconds{1});
+        visit_.on_released(0);
+        if (client_.is_over_) co_return false;
+        co_return co_await client_.release(std::move(lease));
+    }
+
+    /// The other names belong to this client, so only the visited resource is contended between clients.
+    [[nodiscard]] LockSpecs::Ptr next_spec(const Plan::Loop& loop) {
+        LockSpecs::Ptr spec = client_.specs_.for_call(loop.call);
+        if (loop.lists == Plan::Lists::none) return spec;
+        const std::uint64_t other = loop.lists == Plan::Lists::fresh ? ++last_name_ : random_.below(3);
+        if (other == 0) return spec;
+        const auto place = random_.chance(50) ? spec->resources.begin() : spec->resources.end();
+        spec->resources.insert(place, std::to_string(other) + " of client " + std::to_string(client_.index_));
+        if (loop.call.reads) spec->modes = "11";
+        return spec;
+    }
+
     Task<bool> repeat(const Plan::Loop& loop) {
         co_await sleep(loop.call.at);
         for (int left = calls_after_visit; left > 0 && !client_.is_over_;) {
@@ -86,12 +116,13 @@ class FairCaller {
                 if (loop.has_other_name && !client_.is_over_) co_await use_other_name(loop);
             }
         }
+        visit_.on_loop_ended();
         co_return true;
     }
 
     Task<bool> use_resource(const Plan::Loop& loop) {
         const Instant began = now();
-        const LockSpecs::Ptr spec = client_.specs_.for_call(loop.call);
+        const LockSpecs::Ptr spec = next_spec(loop);
         visit_.on_busy_call();
         SimLeasePtr lease = co_await acquire(spec, loop.call);
         if (client_.is_over_) co_return false;
@@ -123,6 +154,7 @@ class FairCaller {
     const Plan& plan_;
     Visit& visit_;
     Random random_;
+    std::uint64_t last_name_ = 0;
 };
 
 }  // namespace redlock::sim

@@ -26,6 +26,7 @@ class FairPlanner {
         draw_distances();
         for (std::uint32_t client = 1; client < plan_.client_count; ++client) draw_loops(client);
         draw_visit();
+        if (random_.chance(60)) vary_calls();
         return std::move(plan_);
     }
 
@@ -106,6 +107,24 @@ class FairPlanner {
             plan_.visitor = Plan::Visitor::freezes;
         }
         plan_.calls.push_back(call);
+    }
+
+    /// A head start must not depend on the busy calls' other resources, their retries or the pools' sizes.
+    void vary_calls() {
+        if (random_.chance(50)) {
+            plan_.options.retry.decide = [delay = plan_.options.retry.base](std::uint32_t, const Failure&) {
+                return delay;
+            };
+        }
+        if (kind_ != Kind::permits) {
+            const auto lists = static_cast<Plan::Lists>(random_.below(3));
+            for (Plan::Loop& loop : plan_.loops) loop.lists = lists;
+        } else if (plan_.visitor != Plan::Visitor::freezes) {
+            plan_.small_pool_calls = random_.chance(50) ? 1 : 2;
+            plan_.ttl = plan_.ttl_max = long_wait;
+            for (Plan::Loop& loop : plan_.loops) ++loop.call.permits;
+            ++plan_.calls.front().permits;
+        }
     }
 
     Random random_;

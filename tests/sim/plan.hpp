@@ -252,6 +252,8 @@ struct Plan {
         bool reads = false;
         std::uint32_t permits = 0;
     };
+    /// What a busy caller locks beside the resource: nothing, a new name each time, or any of a few lists.
+    enum class Lists : std::uint8_t { none, fresh, mixed };
     /// A caller that repeats its call. It holds for at least half of `call.hold`.
     struct Loop {
         Call call;
@@ -259,6 +261,7 @@ struct Plan {
         Instant rest{0};              ///< after a release, if there is no period
         bool awaits_unlock = true;    ///< otherwise it releases in the background, like a destructor
         bool has_other_name = false;  ///< it takes another lock between two calls
+        Lists lists = Lists::none;
 
         [[nodiscard]] bool is_open() const noexcept { return period.count() > 0; }
     };
@@ -316,6 +319,8 @@ struct Plan {
     std::vector<Loop> loops;               ///< if there are any, they must not starve the only call
     std::optional<Shortening> shortening;  ///< if set, it reaches the nodes late
     Visitor visitor = Visitor::waits;
+    /// Calls of client 0 for a pool of one. The first holds permit 0 during the visit, and the second waits.
+    std::uint32_t small_pool_calls = 0;
     Kept kept = Kept::writers;
     Instant poll_pause{0};               ///< the longest pause of a rival between two calls
     Instant holds_until{0};              ///< when the holders of kept locks let go

@@ -63,6 +63,11 @@ class Visit {
 
     // ---- the resource ------------------------------------------------------------------------------
 
+    [[nodiscard]] bool has_busy_callers() const noexcept {
+        return ended_loops_ < plan_.loops.size() || !waiting_since_.empty();
+    }
+
+    void on_loop_ended() noexcept { ++ended_loops_; }
     void on_busy_call() { waiting_since_.insert(now_); }
 
     void on_busy_call_ended(Instant began, std::optional<std::size_t> permit) {
@@ -176,6 +181,7 @@ class Visit {
     History& history_;
     std::vector<Resource> resources_;
     std::multiset<Instant> waiting_since_;  ///< of the busy callers
+    std::size_t ended_loops_ = 0;
     Instant served_by_;
     Instant over_at_ = never;          ///< by then the visitor's last request has arrived
     const Resource* shown_ = nullptr;  ///< the one whose counters show the visit
