@@ -2,8 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # Measures contended locks, readers and permits beside releases 0.3 and 0.4, and prints medians and ratios.
 #
-#   bench/waiting.sh   runs the rows goodput/, passing/, processes/, crowds/ and mixed/
+#   bench/waiting.sh   runs the rows goodput/, passing/, processes/, brief/, crowds/ and mixed/
 #   --only REGEX       only the rows whose names match
+#   --against COMMIT   compares every row with this commit instead; the least ratio is then 0.95
 #   --turns N          how often each version runs each row (default: 3); a turn takes a little over two minutes
 #   --out DIR          where the builds and turns.txt are kept (default: build/waiting)
 #
@@ -16,6 +17,7 @@ cd "$(dirname "$0")/.."
 export REDLOCK_BENCH_WINDOW_MS=${REDLOCK_BENCH_WINDOW_MS:-750}
 out=build/waiting
 only=
+against=
 turns=3
 
 give_up() {
@@ -40,6 +42,7 @@ measure() {
 while (($# > 0)); do
     case $1 in
         --only) only=${2:-} ;;
+        --against) against=${2:-} ;;
         --turns) turns=${2:-} ;;
         --out) out=${2:-} ;;
         -h | --help) sed -n '3,/^set/{/^set/d;s/^# \{0,1\}//;p}' bench/waiting.sh; exit 0 ;;
@@ -51,7 +54,7 @@ done
 [[ $turns =~ ^[1-9][0-9]*$ ]] || give_up "--turns needs a number above zero, not '$turns'"
 
 build tree
-chosen=$("$out/tree/row" | awk -v only="$only" '$1 ~ only')
+chosen=$("$out/tree/row" | awk -v only="$only" -v against="$against" 'against != "" { $2 = against; $4 = 0.95 } $1 ~ only')
 [[ -n $chosen ]] || give_up "no row matches '$only'; $out/tree/row lists them"
 while read -r release; do build "$release"; done < <(cut -d' ' -f2 <<<"$chosen" | sort -u)
 for ((turn = 1; turn <= turns; ++turn)); do

@@ -37,6 +37,8 @@ struct Contenders {
     Resources resources;
     std::chrono::milliseconds hold{0};
     bool fencing = true;
+    // If set, only the first process is busy. The others unlock at once, and then rest for this long.
+    std::chrono::milliseconds rivals_rest{0};
 };
 
 // All processes share it.
@@ -52,14 +54,15 @@ struct Scoreboard {
 inline void contend(const Contenders& who, const std::vector<std::string>& uris, Scoreboard& board) noexcept {
     Redlock locks{uris, {.fencing = who.fencing}};
     static_cast<void>(locks.inspect("connect"));
-    ++board.connected;
+    const bool is_brief = board.connected++ > 0 && who.rivals_rest.count() > 0;
     const auto take_turns = [&, self = ::getpid()] {
         while (!board.is_over) {
             Lock lock = locks.lock(who.resources, {.wait = forever}).value();
             ++board.grants;
             if (board.holder.exchange(self) != self) ++board.changes;
-            std::this_thread::sleep_for(who.hold);
+            if (!is_brief) std::this_thread::sleep_for(who.hold);
             lock.unlock();
+            if (is_brief) std::this_thread::sleep_for(who.rivals_rest);
         }
     };
     std::vector<std::jthread> threads(who.threads);

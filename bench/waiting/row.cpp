@@ -84,6 +84,10 @@ std::vector<Row> all_rows() {
     rows.push_back(processes("processes/fenced", changes_of_0_4, eight));
     eight.fencing = false;
     rows.push_back(processes("processes/plain", changes_of_0_4, eight));
+    Contenders brief{.processes = 3, .threads = 1, .resources = "hot", .hold = 1ms, .rivals_rest = 5ms};
+    rows.push_back(processes("brief/fenced", grants_of_0_4, brief));
+    brief.fencing = false;
+    rows.push_back(processes("brief/plain", grants_of_0_4, brief));
     rows.push_back(
         processes("crowds/lock", grants_of_0_4, {.processes = 2, .threads = 8, .resources = "hot"}));
     rows.push_back(processes("crowds/permits", grants_of_0_4,
