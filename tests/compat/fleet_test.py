@@ -330,11 +330,12 @@ class OldLeadingZero(NewLeadingZero):
 class WaitersNumbers(FleetCase):
     """A waiter's number says how long a head start it needs. The client whose release notifies it leaves it that."""
 
-    def check(self, starts_holder, starts_waiter):
+    def check(self, starts_holder, starts_waiter, command="wait"):
         self.start_nodes(1)
+        query(self.nodes[0], "SET", f"{NAME}/0", "somebody")  # leaves one permit
         node, holder, waiter = self.nodes[0], starts_holder(hours_ahead=0), starts_waiter("never_polls", hours_ahead=0)
-        token = int(ask(holder, "wait"))
-        self.enqueue(waiter)
+        token = int(ask(holder, command))
+        self.enqueue(waiter, command)
         waiter.send_signal(signal.SIGSTOP)
         member = query(node, "EVAL", "return redis.call('ZRANGE', KEYS[1], 0, 0)[1]", "1", QUEUE)
         channel, number = member.split()
@@ -346,8 +347,15 @@ class WaitersNumbers(FleetCase):
         query(node, "PEXPIRE", QUEUE, "60000")
         began = time.monotonic()
         self.assertEqual(ask(holder, "unlock"), "")
-        self.assertGreater(int(ask(holder, "wait")), token)
+        self.assertGreater(int(ask(holder, command)), token)
         self.assertGreater(time.monotonic() - began, 0.29)
+        return serial
+
+    def test_a_new_holder_yields_a_permit_to_an_old_waiter(self):
+        self.check(self.new_client, self.old_client, "permit")
+
+    def test_an_old_holder_reads_past_the_pool_size_of_a_new_waiter(self):
+        self.assertEqual(self.check(self.old_client, self.new_client, "permit") // 10**8, 5002)
 
     def test_a_new_holder_yields_to_an_old_waiter(self):
         self.check(self.new_client, self.old_client)

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "integration/waiting_parts.hpp"
+#include "redlock/detail/protocol/notices.hpp"
 #include "support/delay_proxy.hpp"
 
 namespace redlock::test {
@@ -189,10 +190,101 @@ TEST(Fairness, R74_a_local_waiter_for_other_resources_is_a_rival) {
     ASSERT_TRUE(both.enlist_rival({"hot", "other"}));
     for (int grants = 0; grants < limit && !both.is_served; ++grants) {
         held.reset();
-        held = both.rival.lock("hot", for_long).value();
+        held = both.rival.lock({"hot", "new/" + std::to_string(grants)}, for_long).value();
         ASSERT_TRUE(both.is_served || are_queued(both.cluster, "hot", 1));
     }
     EXPECT_TRUE(both.is_served) << "it was overtaken " << limit << " times";
+}
+
+// ---- whom a head start binds ------------------------------------------------------------------------------
+
+/// A node with waiters that are subscribed, but never act.
+struct FrozenWaiters {
+    FrozenWaiters() { listener.query({"SUBSCRIBE", channel}); }
+
+    void add(const std::string& name, std::chrono::milliseconds head_start, std::size_t permits = 0) {
+        const std::string queue = redlock::detail::queue_key(name);
+        const auto number = redlock::detail::waiter_number(++serial, head_start, permits);
+        node.query({"ZADD", queue, std::to_string(serial), channel + " " + std::to_string(number)});
+        node.query({"PEXPIRE", queue, "60000"});
+    }
+
+    /// Returns the ms from the release until the next call has its lock.
+    [[nodiscard]] static std::int64_t change(Redlock& locks, Lock& held, const Resources& next,
+                                             std::chrono::milliseconds wait = 60s) {
+        const auto began = std::chrono::steady_clock::now();
+        EXPECT_TRUE(held.unlock());
+        held = locks.lock(next, {.ttl = 1h, .wait = wait}).value();
+        return (std::chrono::steady_clock::now() - began) / 1ms;
+    }
+
+    const std::string channel = "redlock:" + std::string(40, 'a');
+    RedisServer node;
+    RedisClient listener{Address::unix_path(node.socket_path())};
+    std::int64_t serial = 0;
+};
+
+TEST(Fairness, R74_a_head_start_binds_every_call_for_its_resource) {
+    FrozenWaiters frozen;
+    Redlock locks{frozen.node.uri(), patient()};
+    const std::vector<Resources> calls{{"a", "hot"}, {"hot", "a"}, shared("hot"), {"a", "hot"}, "hot"};
+    Lock held = locks.try_lock({"b", "hot", "c"}, 1h).value();
+    for (const Resources& next : calls) {
+        frozen.node.query(
+            {"DEL", redlock::detail::queue_key("hot")});  // a reader leaves a called writer there
+        frozen.add("hot", 40ms);
+        EXPECT_GE(FrozenWaiters::change(locks, held, next), 40) << &next - calls.data();
+    }
+}
+
+TEST(Fairness, R74_a_head_start_binds_no_call_for_the_rest_of_the_list) {
+    FrozenWaiters frozen;
+    Redlock locks{frozen.node.uri(), patient()};
+    Lock held = locks.lock({"a", "hot", "b"}, for_long).value();
+    frozen.add("hot", 1s);
+    EXPECT_TRUE(held.unlock());
+    EXPECT_TRUE(got(locks.lock({"a", "b"}, for_long)));
+    EXPECT_EQ(frozen.node.query({"PUBSUB", "CHANNELS"}).elements.size(), 1U) << "it has subscribed, to wait";
+}
+
+// In each row the first attempt may be the last. The call must neither take the permit early, nor fail.
+TEST(Fairness, R74_a_call_with_one_attempt_yields_a_permit_and_then_takes_it) {
+    const auto give_up = [](std::uint32_t, const Failure&) {
+        return std::optional<std::chrono::milliseconds>{};
+    };
+    const struct {
+        RetryPolicy retry;
+        std::chrono::milliseconds wait;
+        std::size_t permits;
+    } rows[] = {{{.decide = give_up}, 1h, 2},
+                {{.max_attempts = 1}, 1h, 2},
+                {{}, patient().node_timeout, 2},
+                {{.max_attempts = 1}, 1h, 3}};
+    FrozenWaiters frozen;
+    for (const char* permit : {"hot/0", "hot/2"}) frozen.node.query({"SET", permit, "somebody"});
+    for (const auto& row : rows) {
+        Options options = patient();
+        options.retry = row.retry;
+        Redlock locks{frozen.node.uri(), options};
+        Lock held = locks.lock(one_of("hot", 2), for_long).value();
+        frozen.add("hot", 40ms, 2);
+        EXPECT_GE(FrozenWaiters::change(locks, held, one_of("hot", row.permits), row.wait), 40)
+            << &row - rows;
+        EXPECT_TRUE(held.unlock());
+    }
+}
+
+TEST(Fairness, R51_a_release_notifies_the_first_waiter_that_can_use_the_permit) {
+    FrozenWaiters frozen;
+    Redlock locks{frozen.node.uri(), patient()};
+    frozen.node.query({"EVAL", "for i = 0, 1022 do redis.call('SET', 'hot/' .. i, 'somebody') end", "0"});
+    Lock held = locks.lock(one_of("hot", 1024), for_long).value();
+    for (int i = 0; i < 120; ++i) frozen.add("hot", 1s, i % 2 == 0 ? 1 : 1023);
+    frozen.add("hot", 1s, 1024);
+    EXPECT_TRUE(held.unlock());
+    const std::string queue = redlock::detail::queue_key("hot");
+    EXPECT_EQ(frozen.node.query({"ZCOUNT", queue, "1", "120"}).number(), 120);
+    EXPECT_EQ(frozen.node.query({"ZCARD", queue}).number(), 120);
 }
 
 // ---- the head start ends ----------------------------------------------------------------------------------

@@ -104,7 +104,7 @@ TEST_F(Granting, R51_calls_that_collide_share_their_looks_for_a_free_permit) {
 
 TEST_F(Granting, R51_a_waiter_passes_on_the_notice_for_a_permit_that_it_does_not_know) {
     const auto first = a.try_lock(one_of("gpu", 1), 1h).value();
-    auto second = a.try_lock(one_of("gpu", 2), 1h).value();
+    occupy(cluster, "gpu/1", 1h);
     Redlock d = connect_to(cluster, joining());
     std::stop_source stop;
     LockOptions until_stopped = for_long;
@@ -114,7 +114,12 @@ TEST_F(Granting, R51_a_waiter_passes_on_the_notice_for_a_permit_that_it_does_not
     ASSERT_TRUE(are_queued(cluster, "gpu", 2));
     auto wide = wait_in_thread(d, one_of("gpu", 2), until_stopped);
     ASSERT_TRUE(are_queued(cluster, "gpu", 3));
-    EXPECT_TRUE(second.unlock());
+    // Versions 0.3 to 0.5 notify the first waiter, whatever its pool size.
+    const std::string release = R"(redis.call('DEL', 'gpu/1')
+        local channel, number = string.match(redis.call('ZPOPMIN', KEYS[1])[1] or '- -', '(.*) (.*)')
+        return redis.call('PUBLISH', channel, number .. ' gpu/1'))";
+    for (RedisServer& node : cluster)
+        node.query({"EVAL", release, "2", redlock::detail::queue_key("gpu"), "gpu/1"});
     EXPECT_TRUE(is_soon_over(wide));
     stop.request_stop();
     EXPECT_EQ(wide.get().value().permit(), 1U);

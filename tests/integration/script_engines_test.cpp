@@ -150,14 +150,14 @@ TEST(ScriptEngines, the_command_does_not_take_an_undeclared_key_for_a_missing_ri
 TEST(ScriptEngines, R74_a_waiter_that_yields_declares_its_counters) {
     namespace library = redlock::detail;
     RedisServer server;
-    const auto yields = [&](std::size_t permits, const std::vector<std::int64_t>& counters) {
-        library::LockSpec spec{{"a"}, counters.empty() ? "" : "redlock-fence", "redlock-queue"};
+    const auto yields = [&](std::size_t permits, std::int64_t counter) {
+        library::LockSpec spec{{"a"}, counter == 0 ? "" : "redlock-fence", "redlock-queue"};
         spec.permits = permits;
         server.query({"FLUSHALL"});
         server.query({"SET", library::fence_key(permits == 0 ? "a" : library::permit_name("a", 0)), "7"});
         const auto build = permits == 0 ? library::enlist_command : library::permit_enlist_command;
         const std::string bytes =
-            build(spec, "us", 1, 60s, std::vector<library::Yielded>{{0, counters}}).with_script_text();
+            build(spec, "us", 1, 60s, std::vector<library::Yielded>{{0, counter}}).with_script_text();
         std::string_view stream = bytes;
         std::vector<std::string_view> views;
         EXPECT_TRUE(library::take_request(stream, views));
@@ -168,9 +168,9 @@ TEST(ScriptEngines, R74_a_waiter_that_yields_declares_its_counters) {
         return permits == 0 ? !reply.elements.empty() : reply.elements.at(2).number() != 0;
     };
     for (const std::size_t permits : {0U, 2U}) {
-        EXPECT_TRUE(yields(permits, {})) << permits;
-        EXPECT_TRUE(yields(permits, {7})) << permits;
-        EXPECT_FALSE(yields(permits, {6})) << permits;
+        EXPECT_TRUE(yields(permits, 0)) << permits;
+        EXPECT_TRUE(yields(permits, 7)) << permits;
+        EXPECT_FALSE(yields(permits, 6)) << permits;
     }
 }
 

@@ -112,8 +112,9 @@ class FairPlanner {
     /// A head start must not depend on the busy calls' other resources, their retries or the pools' sizes.
     void vary_calls() {
         if (random_.chance(50)) {
-            plan_.options.retry.decide = [delay = plan_.options.retry.base](std::uint32_t, const Failure&) {
-                return delay;
+            plan_.options.retry.decide = [base = plan_.options.retry.base](std::uint32_t attempts,
+                                                                           const Failure&) {
+                return base * std::min(attempts * attempts, 50U);
             };
         }
         if (kind_ != Kind::permits) {

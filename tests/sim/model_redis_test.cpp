@@ -332,6 +332,7 @@ TEST_F(ModelAgainstRedis, agrees_on_the_millisecond_in_which_a_writer_was_called
                   runs(detail::release_command(writing, token));
     }
     ASSERT_TRUE(has_run);
+    got_.erase(got_.rfind(' '));  // the index of the resource follows the score
     EXPECT_GT(std::stoll(got_.substr(got_.rfind(' ') + 1)), ModelChannels::called);
 }
 

@@ -91,7 +91,9 @@ class RequestSource {
         if (which == 12) return bytes(detail::delist_command(spec, waiter));
         const std::vector<std::int64_t> counters = draw_fences(spec);
         std::vector<detail::Yielded> yielded;
-        if (random_.chance(40)) yielded.push_back({0, counters});
+        for (std::size_t i = 0; i < spec.resources.size(); ++i) {
+            if (random_.chance(40)) yielded.push_back({i, counters.empty() ? 0 : counters[i]});
+        }
         return bytes(detail::enlist_command(spec, waiter, since, draw_ttl(), yielded));
     }
 
@@ -101,7 +103,8 @@ class RequestSource {
         if (random_.chance(70)) pool.fence_suffix = "redlock-fence";
         const std::vector<std::int64_t> first = draw_fences(pool);
         const std::vector<std::int64_t> second = draw_fences(pool);
-        std::vector<detail::Yielded> yielded{{0, first}, {1, second}};
+        std::vector<detail::Yielded> yielded{{0, first.empty() ? 0 : first[0]},
+                                             {1, second.empty() ? 0 : second[0]}};
         if (random_.chance(50)) std::swap(yielded[0], yielded[1]);
         while (!yielded.empty() && random_.chance(50)) yielded.pop_back();
         return bytes(detail::permit_enlist_command(pool, waiter, since, draw_ttl(), yielded));
@@ -115,7 +118,10 @@ class RequestSource {
     [[nodiscard]] std::string draw_waiter() {
         const std::string channel = channels[random_.below(channels.size())];
         const std::string zeros(has_readers_ ? random_.below(3) : 0, '0');
-        return channel + " " + zeros + std::to_string(random_.between(1, 3));
+        const std::int64_t serial = random_.between(1, 3);
+        const auto permits = static_cast<std::size_t>(serial - 1);  // so some state the size of a pool
+        return channel + " " + zeros +
+               std::to_string(detail::waiter_number(serial, std::chrono::milliseconds{serial - 1}, permits));
     }
 
     [[nodiscard]] std::int64_t draw_since() { return 1'750'000'000'000'000 + random_.between(0, 3); }

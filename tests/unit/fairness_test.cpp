@@ -45,7 +45,7 @@ struct Played {
             case 'B': return answer(Rivals{100ms, 1, false, true});
             case 'O': return answer(Rivals{0ms, 1, false});
             case 's':
-            case 'n': return fairness.on_rival_served(0, event == 'n');
+            case 'n': return fairness.on_rival_served(0, event == 'n' ? this : nullptr);
             case '.': now += 2s; return;
             default: break;
         }
@@ -127,10 +127,10 @@ TEST(Fairness, R74_there_is_one_head_start_for_each_permit_and_each_rival) {
 
 TEST(Fairness, R74_a_local_grant_does_not_count_as_a_rise_of_the_counter) {
     Fairness fairness;
-    fairness.on_reply({0, {7}, at(0ms), at(0ms), Rivals{100ms, 1}}, now_us);
-    fairness.on_release({0, {8}, at(1ms), at(1ms)}, false, false);
-    fairness.on_release({1, {9}, at(2ms), at(2ms)}, false, false);
-    EXPECT_EQ(fairness.head_starts().at(0).counters[0], 8);
+    fairness.on_reply({0, 7, at(0ms), at(0ms), Rivals{100ms, 1}}, now_us);
+    fairness.on_release({0, 8, at(1ms), at(1ms)}, false, false);
+    fairness.on_release({1, 9, at(2ms), at(2ms)}, false, false);
+    EXPECT_EQ(fairness.head_starts().at(0).counter, 8);
 }
 
 // The head start lasts from 0 to 400 ms.

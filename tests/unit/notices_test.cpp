@@ -56,7 +56,8 @@ TEST(Notices, R74_the_digest_of_a_channel_is_its_first_twelve_digits) {
 std::string in_words(const std::optional<Rivals>& rivals) {
     if (!rivals) return "none";
     return std::to_string(rivals->head_start.count()) + " ms, since " + std::to_string(rivals->since_us) +
-           (rivals->only_read ? ", read" : "") + (rivals->beside_local ? ", beside local" : "");
+           (rivals->only_read ? ", read" : "") + (rivals->beside_local ? ", beside local" : "") +
+           (rivals->sole_local != nullptr ? ", local" : "");
 }
 
 TEST(Notices, R74_rivals_are_the_notified_waiters_of_other_processes) {
@@ -68,23 +69,44 @@ TEST(Notices, R74_rivals_are_the_notified_waiters_of_other_processes) {
         const char* rivals;
     } rows[] = {
         {{}, {}, "none"},
-        {{own, 0, 9 * ms, 5}, {}, "none"},
-        {{other, 0, 9 * ms, 4'000'000'000'000'000}, {}, "none"},  // a called writer
+        {{own, 0, 9 * ms, 5, 1}, {}, "none"},
+        {{other, 0, 9 * ms, 4'000'000'000'000'000, 1}, {}, "none"},  // a called writer
         {{other, 0, 9 * ms}, {}, "none"},
-        {{}, {other, 0, 9 * ms + 7, 5}, "9 ms, since 5"},
-        {{other, 0, 7, 5}, {}, "0 ms, since 5"},  // of 0.2 to 0.4
-        {{other, 1, 9 * ms, 5}, {}, "9 ms, since 5, read"},
-        {{other, 2, 9 * ms, 5}, {}, "9 ms, since 5"},
-        {{other, 1, 9 * ms, 5, other, 1, 3 * ms, 6}, {}, "9 ms, since 6, read"},
-        {{own, 0, 9 * ms, 8, other, 1, 3 * ms, 6}, {}, "3 ms, since 6, read, beside local"},
-        {{other, 0, 7, 6}, {other, 1, 9 * ms, 5}, "9 ms, since 6"},
-        {{other, 0, INT64_MIN, INT64_MIN}, {}, "0 ms, since 0"},
+        {{}, {other, 0, 9 * ms + 7, 5, 1}, "9 ms, since 5"},
+        {{other, 0, 7, 5, 1}, {}, "0 ms, since 5"},  // of 0.2 to 0.4
+        {{other, 1, 9 * ms, 5, 1}, {}, "9 ms, since 5, read"},
+        {{other, 2, 9 * ms, 5, 1}, {}, "9 ms, since 5"},
+        {{other, 1, 9 * ms, 5, 1, other, 1, 3 * ms, 6, 1}, {}, "9 ms, since 6, read"},
+        {{own, 0, 9 * ms, 8, 1, other, 1, 3 * ms, 6, 1}, {}, "3 ms, since 6, read, beside local"},
+        {{other, 0, 7, 6, 1}, {other, 1, 9 * ms, 5, 1}, "9 ms, since 6"},
+        {{other, 0, INT64_MIN, INT64_MIN, 1}, {}, "0 ms, since 0"},
     };
     for (const auto& row : rows) {
         const Ballots ballots{{Vote::granted, {}, row.first_node}, {Vote::granted, {}, row.second_node}};
-        const auto is_local = [&](std::int64_t channel, std::int64_t /*number*/) { return channel == own; };
-        EXPECT_EQ(in_words(rivals_in(ballots, is_local)), row.rivals) << &row - rows;
+        const auto identify = [&](std::int64_t channel, std::int64_t /*number*/) {
+            return Notified{channel != own};
+        };
+        const RivalsByResource rivals = rivals_in(ballots, 1, identify);
+        EXPECT_EQ(in_words(rivals.empty() ? std::nullopt : rivals[0]), row.rivals) << &row - rows;
     }
+}
+
+TEST(Notices, R74_each_resource_has_its_own_rivals) {
+    constexpr std::int64_t ms = serial_numbers;
+    const Ballots ballots{{Vote::granted, {}, {1, 0, 9 * ms, 5, 1, 1, 0, 9 * ms, 5, 3}},
+                          {Vote::granted, {}, {1, 0, 9 * ms, 5, 1, 2, 0, 7 * ms, 6, 3}},
+                          {Vote::granted, {}, {2, 0, ms, 9, 0, 2, 0, ms, 9, 4}}};  // no such resources
+    const RivalsByResource rivals = rivals_in(ballots, 3, [&](std::int64_t channel, std::int64_t /*number*/) {
+        return Notified{true, channel == 1 ? this : nullptr};
+    });
+    EXPECT_EQ(in_words(rivals.at(0)), "9 ms, since 5, local");
+    EXPECT_EQ(in_words(rivals.at(1)), "none");
+    EXPECT_EQ(in_words(rivals.at(2)), "9 ms, since 6, beside local");
+}
+
+TEST(Notices, R51_the_size_of_a_pool_leaves_the_head_start_as_it_is) {
+    EXPECT_EQ(waiter_number(7, 25ms, 1), 25'5001'00000007U);
+    EXPECT_EQ(waiter_number(serial_numbers - 1, 1s, 1024), 1000'6024'99999999U);
 }
 
 }  // namespace

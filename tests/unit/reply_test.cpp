@@ -37,7 +37,7 @@ std::vector<Command> all_commands() {
             release_command(known_spec, ours),
             enlist_command(known_spec, waiter_name, 1'750'000'000'000'000, 10s),
             enlist_command(known_spec, waiter_name, 1'750'000'000'000'000, 10s,
-                           std::vector<Yielded>{{0, fences}}),
+                           std::vector<Yielded>{{0, fences[0]}, {1, fences[1]}}),
             delist_command(known_spec, waiter_name),
             peek_command(known_spec)};
 }
@@ -102,12 +102,12 @@ TEST(Vote, of_lists_that_no_script_of_ours_returns) {
     }
 }
 
-TEST(Vote, R74_a_release_reply_has_four_numbers_for_each_notified_waiter) {
-    for (std::size_t count = 1; count <= 9; ++count) {
+TEST(Vote, R74_a_release_reply_has_five_numbers_for_each_notified_waiter) {
+    for (std::size_t count = 1; count <= 11; ++count) {
         const std::vector<Reply> elements(1 + count, number(1));
         const auto answer = read_reply(Kind::release, list(elements));
-        EXPECT_EQ(answer.vote, count % 4 == 0 ? Vote::granted : Vote::refused) << count;
-        EXPECT_EQ(answer.values.size(), count % 4 == 0 ? count : 0);
+        EXPECT_EQ(answer.vote, count % 5 == 0 ? Vote::granted : Vote::refused) << count;
+        EXPECT_EQ(answer.values.size(), count % 5 == 0 ? count : 0);
     }
 }
 

@@ -27,7 +27,7 @@ Options with_rivals(std::chrono::milliseconds pass_limit = 0ms, double poll_shar
 // The reply to a release that has notified a writer of another process.
 ModelReply notified(std::chrono::milliseconds head_start) {
     return ModelReply::numbers(
-        {1, 0xabc, 0, static_cast<std::int64_t>(detail::waiter_number(1, head_start)), 1});
+        {1, 0xabc, 0, static_cast<std::int64_t>(detail::waiter_number(1, head_start)), 1, 1});
 }
 
 // The nodes are 6 ms away, and this process holds "name". Each release notifies a rival, which does nothing
@@ -128,6 +128,47 @@ TEST_F(Rivals, R74_come_before_a_holder_that_locks_again_right_after_its_release
         start_next();
         EXPECT_TRUE(is_head_start_of(i > 0 ? asked : 0ms, await_next())) << i;
     }
+}
+
+// The rival waits for the first resource of each list.
+TEST_F(Rivals, R74_go_first_whichever_list_comes_next) {
+    const std::vector<std::vector<std::string>> lists{
+        {"name"}, {"name", "a"}, {"name", "b"}, {"name"}, {"c", "name"}};
+    for (std::size_t i = 0; i < lists.size(); ++i) {
+        start_release();
+        next = client.start_lock_all(lists[i], {.wait = 4s});
+        EXPECT_TRUE(is_head_start_of(i > 0 ? asked : 0ms, await_next())) << i;
+    }
+}
+
+TEST_F(Rivals, R74_that_are_frozen_leave_no_waiter_for_another_list_to_its_backstop) {
+    next = client.start_lock_all({"a", "name"}, {.wait = 4s});
+    await_enlist();
+    start_release();
+    EXPECT_TRUE(is_head_start_of(asked, await_next()));
+}
+
+TEST_F(Rivals, R74_that_have_gone_delay_another_list_only_until_the_reply) {
+    unlock();
+    start_next();
+    await_next();
+    has_rival = false;
+    start_release();
+    next = client.start_lock_all({"a", "name"}, {.wait = 4s});
+    EXPECT_TRUE(is_head_start_of(round_trip, await_next()));
+}
+
+TEST_F(Rivals, R74_have_not_had_their_turn_if_another_resource_changes_hands) {
+    for (std::size_t i = 0; i < 3; ++i) world.put(i, "a", "somebody", 1h);
+    unlock();
+    next = client.start_lock_all({"a", "name"}, {.wait = 4s});
+    await_enlist();
+    for (std::size_t i = 0; i < 3; ++i) {
+        world.erase(i, "a");
+        world.put(i, detail::fence_key("a"), "7");
+        client.notify(i, last_number() + " a");
+    }
+    EXPECT_TRUE(is_head_start_of(asked, await_next()));
 }
 
 TEST_F(Rivals, R74_go_first_whichever_local_waiter_is_next) {
@@ -272,6 +313,32 @@ class RivalsOfMany : public Rivals {
    public:
     RivalsOfMany() : Rivals{with_rivals(Options{}.pass_limit)} {}
 };
+
+using RivalsWithoutFencing = RivalsOfMany;
+
+// A rival that is as far away releases one round trip after the reply. Only its notice ends the head start.
+TEST_F(RivalsWithoutFencing, R74_find_this_waiter_in_the_queue_however_brief_they_are) {
+    unlock();
+    const auto answered = world.clock.now();
+    start_next();
+    pass_until([&] { return !world.handed_to(0, "enlist").empty(); });
+    EXPECT_LT(world.clock.now() - answered, round_trip);
+    await_next();
+}
+
+TEST_F(RivalsWithoutFencing, R74_are_asked_for_time_to_wake_only_after_a_missed_notice) {
+    has_rival = false;
+    unlock();
+    rival_locks();
+    start_next();
+    await_enlist();
+    EXPECT_EQ(last_asked_ms(), (4 * round_trip).count());
+    notify();
+    await_enlist(2);
+    EXPECT_EQ(last_asked_ms(), 2 * (4 * round_trip + 5ms).count());
+    rival_unlocks();
+    await_next();
+}
 
 // This mimics a coroutine's unlock, which waits until it may be sent. A call that arrives meanwhile finds
 // that the lease is over.

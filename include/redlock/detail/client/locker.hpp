@@ -143,7 +143,7 @@ class Locker : public EngineEvents, public LeaseEvents, public RenewerEvents {
     }
     void on_lease_orphaned(const LeasePtr& lease) noexcept final { release_in_background(lease); }
     void on_release_answered(const Lease& lease, const Round* release) final {
-        if (release == nullptr) return queues_.on_release_answered(lease, std::nullopt, now());
+        if (release == nullptr) return queues_.on_release_answered(lease, {}, now());
         queues_.on_release_answered(lease, waiting_.node_queue().rivals_of(*release, lease.spec->awaited()),
                                     release->started);
     }

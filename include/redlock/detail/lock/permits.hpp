@@ -83,7 +83,8 @@ class Permits {
             if (query->free_in.count() > 0 && query->free_in < longest_ttl)
                 failure.set_holder_remaining(query->free_in);
             PermitChoice::Next next = choice.next(round.ballots);
-            if (!is_last_of_call) pools_.drop_spared(*pool, next.permits);
+            timing.has_yielded =
+                attempt.yields && pools_.drop_spared(*pool, next.permits) && next.permits.empty();
             if (next.permits.empty()) break;
 
             attempt.is_last = next.breaks_tie;

@@ -99,16 +99,17 @@ class Pools {
         for (std::size_t i = 0; pool->spared > 0; ++i)
             pool->set(i, {pool->permits[i].users, pool->permits[i].is_taken, false});
         for (const auto& each : given) {
+            if (each.permit >= spec.permits) continue;
             const Permit permit = pool->permits[each.permit];
             pool->set(each.permit, {permit.users, permit.is_taken || each.rivals, true});
         }
     }
 
-    /// Call it during a visit.
-    void drop_spared(const LockSpec& spec, std::vector<std::size_t>& permits) noexcept {
+    /// Call it during a visit. Returns true if it has dropped any.
+    bool drop_spared(const LockSpec& spec, std::vector<std::size_t>& permits) noexcept {
         const std::lock_guard lock{mutex_};
         const Pool& pool = *find(spec);
-        drop_if(permits, [&](std::size_t each) { return pool.permits[each].is_spared; });
+        return drop_if(permits, [&](std::size_t each) { return pool.permits[each].is_spared; }) > 0;
     }
 
     /// Records the answers to a vacancies_command(). If there are none, no permit counts as taken.

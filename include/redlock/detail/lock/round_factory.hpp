@@ -64,6 +64,7 @@ struct Attempt {
     std::int64_t since_us = never_waited;  ///< only writers that have waited longer keep a reader out
     std::optional<std::size_t> permit{};   ///< the permit to ask for first
     bool uses_long_timeout = false;        ///< see Patience
+    bool yields = false;                   ///< it looks for no permit that is left to a rival (R74)
 
     [[nodiscard]] Patience patience() const noexcept { return {ttl, uses_long_timeout}; }
 };
@@ -73,6 +74,7 @@ struct AttemptTiming {
     TimePoint latest;      ///< the deadline; waiting for connections may postpone it
     TimePoint connect_by;  ///< the attempt waits for connections until this time
     std::chrono::nanoseconds took{0};
+    bool has_yielded = false;  ///< it has ended early, because the free permits are left to rivals
 };
 
 /// Thread-safe, unless noted.

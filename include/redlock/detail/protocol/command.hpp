@@ -307,21 +307,26 @@ enum class ConditionalDelete : std::uint8_t {
     return {Command::Kind::release, std::move(writer)};
 }
 
-/// The resources, or one permit, that a waiter leaves to a rival until their counters have risen (R74).
+/// A resource or a permit that a waiter leaves to a rival until its counter has risen (R74).
 struct Yielded {
-    std::size_t permit = 0;
-    std::span<const std::int64_t> counters{};  ///< empty without fencing
+    std::size_t index = 0;     ///< in the waiter's list or pool
+    std::int64_t counter = 0;  ///< ignored without fencing
 };
 
 [[nodiscard]] inline Command enlist_command(const LockSpec& spec, std::string_view waiter, std::int64_t since,
                                             std::chrono::milliseconds life,
                                             std::span<const Yielded> yielded = {}) {
-    const auto counters = yielded.empty() ? Yielded{}.counters : yielded.back().counters;
+    std::string digits(yielded.empty() ? 0 : spec.resources.size(), '0');
+    std::vector<std::int64_t> counters(yielded.empty() ? 0 : spec.counter_count());
+    for (const Yielded& each : yielded) {
+        digits[each.index] = '1';
+        if (spec.is_fenced()) counters[each.index] = each.counter;
+    }
     RequestWriter writer = begin_script(enlist_script, spec, spec.queue_suffix, counters.size());
     if (!counters.empty()) writer.companion_keys(spec, spec.fence_suffix);
     writer.secret(waiter).arg(since).arg(life);
     if (spec.has_readers() || !yielded.empty()) writer.arg(spec.modes);
-    if (!yielded.empty()) writer.arg("yields");
+    if (!yielded.empty()) writer.arg(digits);
     for (const std::int64_t counter : counters) writer.arg(counter);
     return {Command::Kind::enlist, std::move(writer), &enlist_script};
 }

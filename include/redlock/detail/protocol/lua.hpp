@@ -158,31 +158,41 @@ end)";
 /// skipped, and so are the first `skipped` waiters. A client that lacks the permissions notifies nobody. If a
 /// writer was notified, returns that writer and the queue's PTTL.
 ///
+/// If the resource is a permit beyond a waiter's pool size, that waiter keeps its place and gets no notice;
+/// see waiter_number(). That holds for the first 1024 waiters.
+///
 /// `notified` is the reply to a release: 1, and for each of the first 100 notified waiters a digest of its
-/// channel, its leading zeros, its number and its score.
+/// channel, its leading zeros, its number, its score and the index of its resource in KEYS. The search
+/// for an index starts at the last one, so go through the resources in order.
 inline constexpr std::string_view notify_next = R"(
 local notified = {1}
 local function notify_next(queue, resource, is_read, skipped)
   local left = redis.pcall('PTTL', queue)
   if type(left) ~= 'number' or left < 0 then return end
-  local at = skipped or '0'
-  for _ = 1, 100 do
+  local at, tries = skipped or '0', 0
+  while tries < 100 do
     local first = redis.pcall('ZRANGE', queue, at, at, 'WITHSCORES')
     if first.err or not first[1] then break end
     local channel, number = waiter_in(first[1])
     if not channel then break end
     local zeros = #string.match(number, '^0*')
     if is_read and zeros == 0 then break end
-    if is_read and zeros > 1 then
+    local pool = #number > 12 and string.sub(number, -12, -9) - 5000 or 0
+    local is_beyond = pool > 0 and at + 0 < 1024 and pool <= tonumber(string.match(resource, '/(%d+)$') or 0)
+    if not is_beyond then tries = tries + 1 end
+    if is_beyond or is_read and zeros > 1 then
       at = at + 1
     else
       if select(2, pcall(redis.pcall, 'ZREM', queue, first[1])) ~= 1 then break end
       local heard = redis.pcall('PUBLISH', channel, number .. ' ' .. resource)
       if type(heard) ~= 'number' then break end
       local n = #notified
-      if heard > 0 and n < 400 then
+      if heard > 0 and n < 500 then
         notified[n + 1], notified[n + 2] = tonumber('0x' .. string.sub(channel, 9, 20)), zeros
         notified[n + 3], notified[n + 4] = tonumber(number) or 0, math.floor(tonumber(first[2]) or 0)
+        local index = notified[n]
+        while index < #KEYS and KEYS[index] ~= resource do index = index + 1 end
+        notified[n + 5] = index
       end
       if heard > 0 and zeros ~= 1 then return zeros == 0 and first[1], left end
       if heard > 0 then is_read = true end

@@ -11,6 +11,7 @@
 #include <string>
 #include <string_view>
 #include <system_error>
+#include <vector>
 
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/protocol/lock_spec.hpp"
@@ -22,8 +23,16 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// 0.4 write only the serial number, and treat the numbers of other waiters as text.
 inline constexpr std::int64_t serial_numbers = 1'000'000'000'000;
 
-[[nodiscard]] constexpr std::uint64_t waiter_number(std::int64_t serial,
-                                                    std::chrono::milliseconds head_start) noexcept {
+/// If a waiter wants a permit, the first four of its serial's twelve digits are pool_size_base plus the size
+/// of its pool; see lua::notify_next. Other serials count from 1, and never get that far.
+inline constexpr std::int64_t pool_size_unit = 100'000'000;
+inline constexpr std::int64_t pool_size_base = 5'000;
+
+[[nodiscard]] constexpr std::uint64_t waiter_number(std::int64_t serial, std::chrono::milliseconds head_start,
+                                                    std::size_t permits = 0) noexcept {
+    if (permits != 0)
+        serial =
+            (pool_size_base + static_cast<std::int64_t>(permits)) * pool_size_unit + serial % pool_size_unit;
     return static_cast<std::uint64_t>(head_start.count() * serial_numbers + serial % serial_numbers);
 }
 
@@ -45,34 +54,56 @@ inline constexpr std::int64_t serial_numbers = 1'000'000'000'000;
     return digest;
 }
 
-/// The waiters of other local queues, usually in other processes, that a release has notified.
+/// The waiters of other local queues, usually in other processes, that a release has notified for one
+/// resource.
 struct Rivals {
     std::chrono::milliseconds head_start{0};  ///< the longest one requested; versions 0.2 to 0.4 ask for 0
     std::int64_t since_us = 0;                ///< when the youngest began to wait
     bool only_read = true;
-    bool beside_local = false;  ///< a local waiter was notified too, perhaps by another node
+    bool beside_local = false;         ///< a local waiter was notified too, perhaps by another node
+    const void* sole_local = nullptr;  ///< identifies the only rival, if that is a waiter of this process
+};
+/// In the order of the released list. It is empty if no resource has rivals.
+using RivalsByResource = std::vector<std::optional<Rivals>>;
+
+/// What the releasing process knows of a notified waiter.
+struct Notified {
+    bool is_rival = true;         ///< false if it is in the releasing call's own local queue, or has left
+    const void* local = nullptr;  ///< identifies a waiter of this process
 };
 
-/// Reads the replies to a release; see lua::notify_next. A writer that was called has had its head start.
-/// `is_local(channel digest, number)` says if a waiter is in the releasing call's own local queue.
-template <class IsLocal>
-[[nodiscard]] std::optional<Rivals> rivals_in(const Ballots& ballots, const IsLocal& is_local) noexcept {
+/// Reads the replies to the release of so many `resources`; see lua::notify_next. A writer that was called
+/// has had its head start. `identify(channel digest, number)` returns a Notified.
+template <class Identify>
+[[nodiscard]] RivalsByResource rivals_in(const Ballots& ballots, std::size_t resources,
+                                         const Identify& identify) {
     constexpr std::int64_t called = 4'000'000'000'000'000;
-    std::optional<Rivals> rivals;
-    bool has_local = false;
+    RivalsByResource all;
+    std::vector<std::size_t> with_local;
     for (const Ballot& ballot : ballots) {
-        for (std::size_t i = 0; i + 3 < ballot.values.size(); i += 4) {
-            const bool is_own = is_local(ballot.values[i], ballot.values[i + 2]);
-            has_local = has_local || is_own;
-            if (is_own || ballot.values[i + 3] >= called) continue;
-            const Rivals known = rivals.value_or(Rivals{});
-            rivals = {
-                std::max(known.head_start, std::chrono::milliseconds{ballot.values[i + 2] / serial_numbers}),
-                std::max(known.since_us, ballot.values[i + 3]), known.only_read && ballot.values[i + 1] == 1};
+        const Numbers& values = ballot.values;
+        for (std::size_t i = 0; i + values_per_notified <= values.size(); i += values_per_notified) {
+            const std::size_t resource = static_cast<std::size_t>(values[i + 4]) - 1;
+            if (resource >= resources) continue;
+            const Notified who = identify(values[i], values[i + 2]);
+            if (!who.is_rival) with_local.push_back(resource);
+            if (!who.is_rival || values[i + 3] >= called) continue;
+            all.resize(resources);
+            Rivals& rivals =
+                all[resource] ? *all[resource] : all[resource].emplace(Rivals{.sole_local = who.local});
+            rivals.head_start =
+                std::max(rivals.head_start, std::chrono::milliseconds{values[i + 2] / serial_numbers});
+            rivals.since_us = std::max(rivals.since_us, values[i + 3]);
+            rivals.only_read = rivals.only_read && values[i + 1] == 1;
+            if (rivals.sole_local == who.local) continue;
+            rivals.sole_local = nullptr;
+            rivals.beside_local = true;
         }
     }
-    if (rivals) rivals->beside_local = has_local;
-    return rivals;
+    for (const std::size_t resource : with_local) {
+        if (!all.empty() && all[resource]) all[resource]->beside_local = true;
+    }
+    return all;
 }
 
 /// Returns the waiter's number from a notice of the form "number resource", or 0 if it is malformed.
@@ -81,6 +112,17 @@ template <class IsLocal>
     const char* end = payload.data() + payload.size();
     const auto [stop, error] = std::from_chars(payload.data(), end, number);
     return error != std::errc{} || stop == end || *stop != ' ' ? 0 : number;
+}
+
+/// Returns the index of the spec's resource that a notice is about, if there is one.
+[[nodiscard]] inline std::optional<std::size_t> resource_in_notice(std::string_view payload,
+                                                                   const LockSpec& spec) noexcept {
+    if (spec.resources.size() == 1) return 0;
+    const std::string_view name = payload.substr(payload.find(' ') + 1);
+    for (std::size_t i = 0; i < spec.resources.size(); ++i) {
+        if (spec.resources[i] == name) return i;
+    }
+    return std::nullopt;
 }
 
 /// Returns the number of the permit that a notice names, if it names one.

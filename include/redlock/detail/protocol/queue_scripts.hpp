@@ -17,16 +17,17 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// A reader that waits behind a writer does not prolong the queue, so a writer that hangs keeps readers out
 /// only until the queue expires.
 ///
-/// If ARGV[5] is 'yields', the waiter also queues for free resources, with a PTTL of 0, unless a counter has
-/// risen and nobody else waits (R74). The counters follow in KEYS, and their old values in ARGV.
+/// ARGV[5] may have a digit per resource, which is 1 if the waiter yields it. The waiter queues for such a
+/// resource even if it is free, with a PTTL of 0, unless its counter has risen and nobody else waits (R74).
+/// With fencing, the counters follow in KEYS, and their old values in ARGV.
 inline constexpr std::string_view enlist_text = R"(
-local k, was_served = #KEYS / (ARGV[6] and 3 or 2), false
-for i = 1, #ARGV - 5 do was_served = was_served or has_risen(KEYS[2 * k + i], ARGV[5 + i]) end
+local k = #KEYS / (ARGV[6] and 3 or 2)
 local lefts, behind_writer = {}, {}
 for i = 1, k do
   local is_held = redis.call('EXISTS', KEYS[i]) == 1
-  local yields = ARGV[5] and not is_held and
-    (not was_served or ((ask('ZRANGE', KEYS[k + i], '0', '0') or {})[1] or ARGV[1]) ~= ARGV[1])
+  local yields = ARGV[5] and not is_held and string.byte(ARGV[5], i) == 49 and
+    (not (ARGV[6] and has_risen(KEYS[2 * k + i], ARGV[5 + i])) or
+      ((ask('ZRANGE', KEYS[k + i], '0', '0') or {})[1] or ARGV[1]) ~= ARGV[1])
   if not yields and ARGV[4] and string.byte(ARGV[4], i) == 49 and (not is_held or reading_in(ask('GET', KEYS[i]))) then
     behind_writer[i] = writer_ahead(KEYS[k + i], tonumber(ARGV[2]), not is_held and KEYS[i])
     is_held = behind_writer[i]

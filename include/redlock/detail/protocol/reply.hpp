@@ -59,6 +59,9 @@ struct Reply {
 /// The numbers in a reply. Every ballot holds such a list, and few have more than three.
 using Numbers = SmallVector<std::int64_t, 3>;
 
+/// The reply to a release has this many numbers for each waiter; see lua::notify_next.
+inline constexpr std::size_t values_per_notified = 5;
+
 /// Why a node has not answered. Code decides by this value; the accompanying text is only for people.
 enum class Cause : std::uint8_t {
     other,
@@ -93,7 +96,7 @@ struct Ballot {
     ///     adopt) a digest of the holder's token;
     ///   - extend, if the keys already last long enough: their PTTL in ms;
     ///   - restore, denied: the resource's index from 1 and its PTTL; absent: the counter above the ceiling;
-    ///   - release: four numbers for each waiter that it notified; see rivals_in();
+    ///   - release: five numbers for each waiter that it notified; see rivals_in();
     ///   - enlist: the holder's PTTL in ms, the waiter's rank, a digest of the holder's token;
     ///   - vacancies: the waiter's rank, then the time in ms until each permit is free;
     ///   - peek: PTTL in ms and counter, or -1 for a foreign counter; `text` names the holder;
@@ -228,7 +231,7 @@ using Ballots = PerNode<Ballot>;
         Ballot answer = read_acquire_reply(reply);
         const std::size_t count = answer.values.size();
         if (answer.vote == Vote::granted &&
-            (traits.is_release ? count % 4 == 0 : count == traits.values_in_yes))
+            (traits.is_release ? count % values_per_notified == 0 : count == traits.values_in_yes))
             return answer;
     }
     if (reply.kind == Reply::Kind::integer) {

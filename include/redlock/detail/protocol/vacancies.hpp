@@ -29,7 +29,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     writer.arg("EVALSHA").arg(sha1_of(script)).arg(static_cast<std::int64_t>(key_count));
     for (std::size_t i = 0; i < permits; ++i) writer.secret(permit_name(pool.resources.front(), i));
     for (const Yielded& each : counted)
-        writer.secret(fence_key(permit_name(pool.resources.front(), each.permit), pool.fence_suffix));
+        writer.secret(fence_key(permit_name(pool.resources.front(), each.index), pool.fence_suffix));
     if (with_queue) writer.companion_keys(pool, pool.queue_suffix);
     return writer;
 }
@@ -47,9 +47,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
                                              pool.is_fenced() ? yielded : yielded.first(0));
     writer.secret(waiter).arg(since).arg(life);
     if (!yielded.empty()) writer.arg(static_cast<std::int64_t>(pool.permits));
-    for (const Yielded& each : yielded)
-        writer.arg(static_cast<std::int64_t>(each.permit))
-            .arg(each.counters.empty() ? 0 : each.counters.front());
+    for (const Yielded& each : yielded) writer.arg(static_cast<std::int64_t>(each.index)).arg(each.counter);
     return {Command::Kind::vacancies, std::move(writer), &vacancies_script};
 }
 

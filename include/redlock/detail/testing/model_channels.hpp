@@ -39,7 +39,8 @@ class ModelChannels {
     [[nodiscard]] std::vector<Notice> take_notices() { return std::exchange(notices_, {}); }
 
     /// Does what lua::notify_next does. With `calls`, it also puts a notified writer back into the queue with
-    /// the score `called`, as lua::wake does. Returns the numbers that the script adds to `notified`.
+    /// the score `called`, as lua::wake does. Returns the numbers that the script adds to `notified`,
+    /// without the index of the resource.
     std::vector<std::int64_t> notify_next(ModelStore& store, std::string_view queue,
                                           std::string_view resource, bool is_read = false, bool calls = false,
                                           std::size_t skipped = 0) {
@@ -47,11 +48,13 @@ class ModelChannels {
         std::vector<std::int64_t> notified;
         if (life < 0) return notified;
         const auto waiters = store.members_of(queue);
-        for (std::size_t i = skipped; i < std::min(waiters.size(), skipped + calls_max); ++i) {
+        for (std::size_t i = skipped, tries = 0; i < waiters.size() && tries < calls_max; ++i) {
             const std::string& waiter = waiters[i].name;
             if (!ModelStore::is_waiter(waiter)) break;
             const std::size_t zeros = zeros_of(waiter);
             if (is_read && zeros == 0) break;
+            if (i < 1024 && is_beyond_pool(waiter, resource)) continue;
+            ++tries;
             if (is_read && zeros > 1) continue;
             store.erase_member(queue, waiter);
             if (!is_permitted_) break;
@@ -104,6 +107,13 @@ class ModelChannels {
     static constexpr std::int64_t called = 4'000'000'000'000'000;
 
    private:
+    [[nodiscard]] static bool is_beyond_pool(std::string_view waiter, std::string_view resource) {
+        const std::int64_t number = ModelStore::number(waiter.substr(waiter.find(' ') + 1));
+        const std::int64_t pool = number % serial_numbers / pool_size_unit - pool_size_base;
+        return pool > 0 && resource.find('/') != std::string_view::npos &&
+               permit_in_notice(resource) >= static_cast<std::size_t>(pool);
+    }
+
     static constexpr std::int64_t call_ms = 100;
     static constexpr std::size_t calls_max = 100;  // per script run
 

@@ -75,14 +75,13 @@ class ModelQueues {
     ModelReply enlist() {
         const std::string_view modes = arguments_.size() > 3 ? arguments_[3] : "";
         std::vector<std::pair<std::size_t, std::optional<std::int64_t>>> held;
-        bool was_served = false;
-        for (std::size_t i = 0; i < counters(); ++i)
-            was_served = was_served || has_risen(2 * count() + i, 5 + i);
+        const std::string_view yielded = arguments_.size() > 4 ? arguments_[4] : "";
         for (std::size_t i = 0; i < count(); ++i) {
             bool is_held = store_.exists(keys_[i]);
             std::optional<std::int64_t> behind_writer;
-            const bool yields =
-                arguments_.size() > 4 && !is_held && (!was_served || has_other_first(queue_of(i)));
+            const bool was_served = i < counters() && has_risen(2 * count() + i, 5 + i);
+            const bool yields = i < yielded.size() && yielded[i] == '1' && !is_held &&
+                                (!was_served || has_other_first(queue_of(i)));
             if (!yields && i < modes.size() && modes[i] == '1' && (!is_held || store_.reading_at(keys_[i]))) {
                 behind_writer =
                     channels_.writer_ahead(store_, queue_of(i), keys_[i], ModelStore::number(arguments_[1]));

@@ -326,7 +326,7 @@ class ModelReaders {
             if (left) ++freed;
             if (!left || (rest != 0 && *left <= rest)) continue;
             if (!std::exchange(has_begun, true)) store_.before_write();
-            if (!set_end(i, rest)) reply.add_notified(wake(3 + i, i, false, !writes));
+            if (!set_end(i, rest)) reply.add_notified(i, wake(3 + i, i, false, !writes));
         }
         return freed < k_ ? ModelReply::number(0) : reply;
     }

@@ -234,7 +234,7 @@ class ModelScripts {
             if (!store_.has(scope.resources[i], scope.arguments[0])) continue;
             freed += static_cast<std::size_t>(store_.del(scope.resources[i]));
             if (scope.arguments.size() <= 1 + i || !may_use_queues_) continue;
-            reply.add_notified(channels_.notify_next(store_, scope.arguments[1 + i], scope.resources[i]));
+            reply.add_notified(i, channels_.notify_next(store_, scope.arguments[1 + i], scope.resources[i]));
         }
         if (freed < scope.resources.size()) return ModelReply::number(0);
         return reply;

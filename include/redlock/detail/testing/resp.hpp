@@ -47,11 +47,13 @@ struct ModelReply {
     }
 
     /// Adds one resource's notified waiters to the reply of a release. The first turns the reply 1 into [1].
-    void add_notified(const std::vector<std::int64_t>& waiters) {
-        constexpr std::size_t most = 400;
+    void add_notified(std::size_t resource, const std::vector<std::int64_t>& waiters) {
+        constexpr std::size_t most = 500;
         if (kind != Kind::array && !waiters.empty()) *this = numbers({1});
-        for (std::size_t i = 0; i < waiters.size() && elements.size() <= most; ++i)
+        for (std::size_t i = 0; i < waiters.size() && elements.size() <= most; ++i) {
             elements.push_back(waiters[i]);
+            if (i % 4 == 3) elements.push_back(static_cast<std::int64_t>(resource) + 1);
+        }
     }
 
     /// Adds the reason why one resource cannot be restored. The reply keeps only one reason: the largest

@@ -14,7 +14,6 @@
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/protocol/notices.hpp"
-#include "redlock/detail/protocol/reply.hpp"
 #include "redlock/detail/waiting/retry.hpp"
 #include "redlock/detail/waiting/tuning.hpp"
 
@@ -25,14 +24,19 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return tuning::rounds_per_change * attempt + tuning::wake_time;
 }
 
-/// The resources, or one permit, that the local waiters leave free after a release.
+/// A resource, or one permit, that the local waiters leave free after a release.
 struct HeadStart {
     std::size_t permit = 0;
-    Numbers counters{};  ///< the fencing counters at the release; a rival's grant raises them
+    std::int64_t counter = 0;  ///< the fencing counter at the release; a rival's grant raises it
     TimePoint began{};
     TimePoint ends{};
     std::optional<Rivals> rivals{};  ///< empty until the reply says whom the release has notified
     bool was_overtaken = false;  ///< a local call went first, so a notice does not show the rival was served
+    std::size_t resource = 0;    ///< its index in the list of a waiter; see QueueFairness::bind()
+
+    [[nodiscard]] bool is_for(const void* waiter) const noexcept {
+        return rivals && rivals->sole_local == waiter;
+    }
 };
 using HeadStarts = std::vector<HeadStart>;
 
@@ -46,6 +50,7 @@ using HeadStarts = std::vector<HeadStart>;
     return end;
 }
 
+/// The head starts for one resource or pool.
 class Fairness {
    public:
     /// Returns true if the waiters must wait for the reply to this release. Otherwise an attempt follows at
@@ -55,7 +60,7 @@ class Fairness {
         drop_if(open_, [&](const auto& each) { return has_passed(each.ends, until_reply.began); });
         for (HeadStart& each : open_) {
             if (each.permit != until_reply.permit) continue;
-            each.counters = until_reply.counters;
+            each.counter = until_reply.counter;
             each.was_overtaken = true;
         }
         if (ends_streak) has_served_old_rival_ = false;
@@ -83,16 +88,21 @@ class Fairness {
             return each.rivals &&
                    (each.permit == given.permit || each.rivals->since_us == given.rivals->since_us);
         });
-        open_.push_back(std::move(given));
+        open_.push_back(given);
         return has_awaited_reply;
     }
 
-    /// A rival has had its chance: it holds the permit, the counters have risen, or we have got a notice.
-    void on_rival_served(std::size_t permit, bool is_notice = false) noexcept {
+    /// A rival has had its chance: it holds the permit, the counter has risen, or a waiter was `notified`.
+    void on_rival_served(std::size_t permit, const void* notified = nullptr) noexcept {
         drop_if(open_, [&](const HeadStart& each) {
             if (each.permit != permit || !each.rivals) return false;
-            return !is_notice || !(each.was_overtaken || each.rivals->beside_local);
+            return notified == nullptr ||
+                   !(each.was_overtaken || each.rivals->beside_local || each.is_for(notified));
         });
+    }
+
+    void drop_for(const void* waiter) noexcept {
+        drop_if(open_, [&](const HeadStart& each) { return each.is_for(waiter); });
     }
 
     /// Drops the head starts that have ended for the waiter with this budget, so that they delay no other.

@@ -9,7 +9,6 @@
 #include <optional>
 
 #include "redlock/detail/base/assert.hpp"
-#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/lock/lease.hpp"
@@ -17,6 +16,7 @@
 #include "redlock/detail/protocol/backlog_shares.hpp"
 #include "redlock/detail/waiting/fairness.hpp"
 #include "redlock/detail/waiting/outage.hpp"
+#include "redlock/detail/waiting/queue_fairness.hpp"
 #include "redlock/detail/waiting/tuning.hpp"
 #include "redlock/detail/waiting/wait_list.hpp"
 #include "redlock/detail/waiting/waiter.hpp"
@@ -25,8 +25,11 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Only LocalQueues changes it, under its mutex.
 struct LocalQueue {
+    LocalQueue() = default;
+    LocalQueue(FairnessByResource& table, const LockSpec& spec) : fairness{table, spec.resources} {}
+
     WaitList wait_list;
-    Fairness fairness;
+    QueueFairness fairness;
     Gaps gaps;
     Outage outage;
 
@@ -41,11 +44,15 @@ struct LocalQueue {
     std::optional<TimePoint> polled_until;         ///< a holder notified nobody, so waiters poll until then
     std::chrono::nanoseconds attempt_estimate{0};  ///< a cautious estimate, from the recent attempts
 
-    /// Call it before a waiter joins an empty wait list.
-    void begin_afresh() noexcept {
-        outage = {};
-        is_open = true;
-        if (!held && !shared) gaps = {};
+    void add(Waiter& waiter) noexcept {
+        if (wait_list.size() == 0) {
+            outage = {};
+            is_open = true;
+            if (!held && !shared) gaps = {};
+        }
+        fairness.on_joined();
+        outage.on_joined(waiter.how.wait_unreachable);
+        wait_list.move_to(waiter, WaiterState::in_line);
     }
 
     /// Updates attempt_estimate. A single stall raises it only a little, but a lasting slowdown soon shows.
@@ -61,6 +68,12 @@ struct LocalQueue {
         is_open = true;
         taken_until.reset();
         outage.on_answer();
+    }
+
+    void note_denial(const Waiter& waiter, const Failure& failure, TimePoint now) noexcept {
+        fairness.on_denied(waiter);
+        taken_until.reset();
+        if (const auto left = failure.holder_remaining()) taken_until = now + std::min(*left, max_duration);
     }
 
     /// The next attempt reserves twice as many fencing tokens as the held lease used.
@@ -92,28 +105,14 @@ struct LocalQueue {
         return outage.deadline_for(waiter.budget().began, waiter.how.wait_unreachable);
     }
 
-    /// Returns the head starts that the waiter must respect, with `ends` adjusted to its budget.
-    [[nodiscard]] HeadStarts head_starts_for(const Waiter& waiter, TimePoint now) const {
-        HeadStarts binding;
-        for (const HeadStart& each : fairness.head_starts()) {
-            if (!fairness.binds(each, waiter.budget(), waiter.spec->only_reads(), now)) continue;
-            binding.push_back(each);
-            binding.back().ends = fairness.end_for(each, waiter.budget());
-        }
-        return binding;
-    }
-
     /// Returns true if the waiter may ask in parallel with the front. It does not check `is_open`.
     [[nodiscard]] bool has_room(const Waiter& waiter, const Engine& engine,
                                 const Pools& pools) const noexcept {
         if (waiter.spec->permits != 0)
             return wait_list.count(WaiterState::invited) < pools.free_count(*waiter.spec);
-        const auto binds = [&](const HeadStart& each) {
-            return fairness.binds(each, waiter.budget(), true, engine.now());
-        };
         return waiter.spec->only_reads() && !held && !wait_list.is_behind_writer(&waiter) &&
                wait_list.beside_front() < BacklogShares{engine.options().backlog}.parallel_readers() &&
-               !any_of(fairness.head_starts(), binds);
+               !fairness.binds(waiter, engine.now());
     }
 
     /// Returns true if a new waiter may ask the nodes without reaching the front.

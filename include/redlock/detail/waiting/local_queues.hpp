@@ -30,7 +30,7 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
-/// Thread-safe, but only the driver may call note_silence().
+/// Thread-safe, but only the driver may call note_silence() and on_release_answered().
 class LocalQueues {
    public:
     LocalQueues(Engine& engine, Pools& pools, const Reporter* reporter)
@@ -45,8 +45,9 @@ class LocalQueues {
         return waiter.queue_ != nullptr ? query(std::as_const(*waiter.queue_)) : query(LocalQueue{});
     }
 
-    [[nodiscard]] HeadStarts head_starts_for(const Waiter& waiter) const {
-        return read(waiter, [&](const auto& queue) { return queue.head_starts_for(waiter, engine_.now()); });
+    [[nodiscard]] HeadStarts head_starts_for(Waiter& waiter) {
+        const Lock lock{mutex_};
+        return waiter.queue_ != nullptr ? waiter.queue_->fairness.bind(waiter, engine_.now()) : HeadStarts{};
     }
 
     // ---- in line -----------------------------------------------------------------------------------
@@ -56,9 +57,7 @@ class LocalQueues {
         const Lock lock{mutex_};
         LocalQueue& queue = table_.find_or_add(*waiter.spec);
         waiter.queue_ = &queue;
-        if (queue.wait_list.size() == 0) queue.begin_afresh();
-        queue.outage.on_joined(waiter.how.wait_unreachable);
-        queue.wait_list.move_to(waiter, WaiterState::in_line);
+        queue.add(waiter);
         if (advance(waiter)) return false;
         if (queue.asks_on_arrival(waiter, engine_, pools_)) {
             queue.wait_list.move_to(waiter, WaiterState::invited);
@@ -176,10 +175,11 @@ class LocalQueues {
         LocalQueue& queue = *waiter.queue_;
         waiter.is_woken_ = false;
         if (waiter.state() == WaiterState::front_idle) queue.wait_list.move_to(waiter, WaiterState::front);
-        queue.fairness.drop_ended(waiter.budget_, engine_.now());
-        pools_.spare(*waiter.spec, queue.fairness.head_starts());
-        if (!waiter.is_at_front() || pools_.free_count(*waiter.spec) > 0) return {};
-        return queue.head_starts_for(waiter, engine_.now());
+        queue.fairness.drop_ended(waiter, engine_.now());
+        HeadStarts given = queue.fairness.bind(waiter, engine_.now());
+        pools_.spare(*waiter.spec, given);
+        if (!waiter.is_at_front() || pools_.free_count(*waiter.spec) > 0) given.clear();
+        return given;
     }
 
     [[nodiscard]] std::chrono::nanoseconds take_gap(const Waiter& waiter) {
@@ -205,10 +205,7 @@ class LocalQueues {
         waiter.budget_.attempt_estimate =
             std::min(std::max(took, queue.attempt_estimate), waiter.budget_.attempt_time);
         queue.outage.on_answer();
-        if (*failure != errc::contended) return;
-        queue.taken_until.reset();
-        if (const auto left = failure->holder_remaining())
-            queue.taken_until = engine_.now() + std::min(*left, max_duration);
+        if (*failure == errc::contended) queue.note_denial(waiter, *failure, engine_.now());
     }
 
     void begin_deciding(Waiter& waiter) {
@@ -235,9 +232,10 @@ class LocalQueues {
         table_.remember(*waiter.queue_, until);
     }
 
-    void note_rival_served(const Waiter& waiter, std::size_t permit, bool is_notice) {
+    void note_rival_served(const Waiter& waiter, std::size_t resource, std::size_t permit, bool is_notice) {
         const Lock lock{mutex_};
-        if (waiter.queue_ != nullptr) waiter.queue_->fairness.on_rival_served(permit, is_notice);
+        if (waiter.queue_ != nullptr)
+            waiter.queue_->fairness.on_rival_served(resource, permit, is_notice ? &waiter : nullptr);
     }
 
     // ---- readers -----------------------------------------------------------------------------------
@@ -304,7 +302,7 @@ class LocalQueues {
     void on_lease_ended(const Lease& lease) noexcept {
         if (table_.empty()) return;
         Lock lock{mutex_};
-        LocalQueue* const queue = table_.find(*lease.spec);
+        LocalQueue* const queue = table_.find_for_release(*lease.spec);
         if (queue == nullptr) return;
         if (queue->held.get() == &lease) queue->forget_held();
         if (queue->shared && queue->shared->grant == lease.grant) queue->shared.reset();
@@ -315,17 +313,24 @@ class LocalQueues {
     }
 
     /// `sent` is when the release began. Its reply may be read much later.
-    void on_release_answered(const Lease& lease, std::optional<Rivals> rivals, TimePoint sent) noexcept try {
-        if (!rivals && table_.empty()) return;
+    void on_release_answered(const Lease& lease, const RivalsByResource& rivals, TimePoint sent) noexcept
+        try {
+        REDLOCK_ASSERT(engine_.is_driver());
+        if (rivals.empty() && table_.empty()) return;
         Lock lock{mutex_};
-        LocalQueue* const queue = rivals ? &table_.find_or_add(*lease.spec) : table_.find(*lease.spec);
+        LocalQueue* const queue =
+            rivals.empty() ? table_.find(*lease.spec) : &table_.find_or_add(*lease.spec);
         if (queue == nullptr) return;
         const TimePoint ran = first_of(engine_.now(), sent + lease.grant->took);
-        if (rivals) table_.remember(*queue, ran + tuning::long_interval);
-        const bool has_awaited_reply = queue->fairness.on_reply(
-            {lease.spec->permit, lease.ceilings(), ran, ran, rivals}, engine_.clock().wall_us());
-        pools_.spare(lease.spec->awaited(), queue->fairness.head_starts());
-        if (has_awaited_reply || rivals) offer(*queue, *lease.spec, lock);
+        if (!rivals.empty()) table_.remember(*queue, ran + tuning::long_interval);
+        const bool was_awaited = queue->fairness.on_reply(lease, rivals, ran, engine_.clock().wall_us());
+        pools_.spare(lease.spec->awaited(), queue->fairness.of_pool());
+        const auto yields = [&](Waiter* each) { return each->queue_->fairness.binds(*each, engine_.now()); };
+        const auto wake_other = [&](Waiter& each) {
+            if (each.queue_ != queue) mark_woken(each).notify(engine_);
+        };
+        queue->fairness.wake_after_reply(rivals, wake_other, yields);
+        if (was_awaited || !rivals.empty()) offer(*queue, *lease.spec, lock);
     } catch (const std::bad_alloc&) {  // the rivals get no head start
     }
 
@@ -379,8 +384,8 @@ class LocalQueues {
         LocalQueue& queue = *std::exchange(waiter.queue_, nullptr);
         if (is_granted) queue.wait_list.on_granted(waiter, engine_.deadlines().round_trip());
         Wakeup wakeup = waiter.wakeup_;
+        queue.fairness.on_left(waiter);
         queue.wait_list.move_to(waiter, WaiterState::outside);
-        if (queue.wait_list.size() <= 1) queue.fairness.set_overloaded(false);
         return wakeup;
     }
 
@@ -404,12 +409,11 @@ class LocalQueues {
                 pools_.leave_to_pollers(spec);
         }
         // After a reader, the nodes keep other readers behind a writer that they have notified (R47).
-        HeadStart until_reply{spec.permit, lease.ceilings(), now, now};
-        if (lease.grant->is_release_unanswered && spec.has_queues() && !spec.only_reads())
-            until_reply.ends = now + engine_.deadlines().round_time();
-        if (!queue.fairness.on_release(until_reply, was_long, ends_streak)) return false;
-        if (next == nullptr) table_.remember(queue, until_reply.ends);
-        pools_.spare(spec.awaited(), queue.fairness.head_starts());
+        const bool is_due = lease.grant->is_release_unanswered && spec.has_queues() && !spec.only_reads();
+        const TimePoint until = is_due ? now + engine_.deadlines().round_time() : now;
+        if (!queue.fairness.on_release(lease, now, until, was_long, ends_streak)) return false;
+        table_.remember(queue, until);
+        pools_.spare(spec.awaited(), queue.fairness.of_pool());
         return true;
     } catch (const std::bad_alloc&) {
         return false;
@@ -469,9 +473,13 @@ class LocalQueues {
         wakeup.notify(engine_);
     }
 
+    [[nodiscard]] static Wakeup mark_woken(Waiter& waiter) noexcept {
+        waiter.is_woken_ = !waiter.wakeup_.suspended;
+        return waiter.wakeup_;
+    }
+
     void wake(Waiter& waiter, Lock& lock) noexcept {
-        const Wakeup wakeup = waiter.wakeup_;
-        waiter.is_woken_ = !wakeup.suspended;
+        const Wakeup wakeup = mark_woken(waiter);
         lock.unlock();
         wakeup.notify(engine_);
     }

@@ -13,6 +13,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <new>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -104,8 +105,13 @@ class NodeQueue {
         Enlisted result = verdict != Verdict::success ? on_free(own, planned)
                           : waiter.spec->permits == 0 ? on_queued(own, *round, given, planned)
                                                       : on_vacancies(own, *round, given, planned);
-        if (result.found != Found::head_start && covers(given, own.permit_.value_or(0)))
-            queues_.note_rival_served(waiter, own.permit_.value_or(0), /*is_notice=*/false);
+        // The reply does not say which resource of a list has a holder.
+        const bool shows_rivals = result.found == Found::free ||
+                                  (result.found == Found::holder && waiter.spec->resources.size() == 1);
+        for (const HeadStart& each : given) {
+            if (shows_rivals && each.permit == own.permit_.value_or(0))
+                queues_.note_rival_served(waiter, each.resource, each.permit, /*is_notice=*/false);
+        }
         result.check_at = first_of(result.check_at, waiter.budget().last_start());
         co_return result;
     }
@@ -150,11 +156,14 @@ class NodeQueue {
         const Waiter& waiter = own.waiter_;
         if (waiter.spec->permits != 0) own.permit_ = permit_in_notice(payload);
         if (own.permit_ >= waiter.spec->permits) pass_notice(own, node);
-        if (has_item(own.notified_by_, node)) return;
-        own.notified_by_.push_back(node);  // enlist_round() has made room
+        const bool is_new = !has_item(own.notified_by_, node);
+        if (is_new) own.notified_by_.push_back(node);  // enlist_round() has made room
+        // A node sends a notice for each resource of a list.
+        const std::optional<std::size_t> resource = resource_in_notice(payload, *waiter.spec);
+        if (resource && own.notices() == quorum())
+            queues_.note_rival_served(waiter, *resource, own.permit_.value_or(0), /*is_notice=*/true);
+        if (!is_new) return;
         own.report_.reset();
-        if (own.notices() == quorum())
-            queues_.note_rival_served(waiter, own.permit_.value_or(0), /*is_notice=*/true);
         if (own.notices() == 1 && reporter_) reporter_->on_notified(waiter.spec);
         const SuspendedPtr suspended = waiter.wakeup().suspended;
         if (!suspended || suspended->decided) return;
@@ -164,13 +173,18 @@ class NodeQueue {
     }
 
     /// A waiter of this process is a rival too if it waits for another list of resources.
-    [[nodiscard]] std::optional<Rivals> rivals_of(const Round& release, const LockSpec& spec) const noexcept {
-        return rivals_in(release.ballots, [&](std::int64_t channel, std::int64_t number) {
-            REDLOCK_ASSERT(engine_.is_driver());
-            if (channel != channel_digest(channel_)) return false;
-            const auto own = enlisted_.find(static_cast<std::uint64_t>(number));
-            return own == enlisted_.end() || QueueTable::share_queue(*own->second->waiter_.spec, spec);
-        });
+    [[nodiscard]] RivalsByResource rivals_of(const Round& release, const LockSpec& spec) const noexcept try {
+        return rivals_in(release.ballots, spec.resources.size(),
+                         [&](std::int64_t channel, std::int64_t number) {
+                             REDLOCK_ASSERT(engine_.is_driver());
+                             if (channel != channel_digest(channel_)) return Notified{};
+                             const auto own = enlisted_.find(static_cast<std::uint64_t>(number));
+                             if (own == enlisted_.end()) return Notified{.is_rival = false};
+                             const Waiter& waiter = own->second->waiter_;
+                             return Notified{!QueueTable::share_queue(*waiter.spec, spec), &waiter};
+                         });
+    } catch (const std::bad_alloc&) {  // the rivals get no head start
+        return {};
     }
 
     /// A client that locks during a gap may notify nobody, so the waiter checks as early as it would retry.
@@ -211,6 +225,8 @@ class NodeQueue {
         own.notified_by_.reserve(engine_.size());
         if (own.number_ == 0) {
             auto needed = head_start_for(waiter.budget().attempt_estimate) + gap;
+            // Without fencing, a head start often runs out after its rival has gone. So the first is short.
+            if (!waiter.spec->is_fenced() && own.misses_ == 0) needed -= tuning::wake_time;
             // After each miss a waiter asks for a longer head start. But one for several resources has
             // probably found another of them held, so it asks for a head start ever more rarely.
             if (waiter.spec->resources.size() == 1) {
@@ -218,13 +234,15 @@ class NodeQueue {
             } else if (!std::has_single_bit(own.misses_ + 1)) {
                 needed = tuning::timer_lateness;
             }
-            const auto asked = std::min(ceil<std::chrono::milliseconds>(needed), tuning::long_interval);
-            const std::uint64_t number = waiter_number(++last_serial_, asked);
+            const auto asked = std::clamp(ceil<std::chrono::milliseconds>(needed),
+                                          std::chrono::milliseconds{1}, tuning::long_interval);
+            const std::uint64_t number = waiter_number(++last_serial_, asked, waiter.spec->permits);
             enlisted_.emplace(number, &own);
             own.number_ = number;
         }
         std::vector<Yielded> yielded;
-        for (const HeadStart& each : given) yielded.push_back({each.permit, each.counters});
+        for (const HeadStart& each : given)
+            yielded.push_back({waiter.spec->permits != 0 ? each.permit : each.resource, each.counter});
         const TimePoint started = engine_.now();
         const TimePoint deadline =
             first_of(started + engine_.deadlines().round_time(), waiter.budget().last_start());
@@ -304,7 +322,8 @@ class NodeQueue {
         return engine_.context().make_round(std::move(command), engine_.now(), engine_.now());
     }
 
-    /// The freed permit is beyond this waiter's pool size. A later waiter may use a larger pool.
+    /// Versions 0.3 to 0.5 also send notices for permits beyond the waiter's pool size. A later waiter may
+    /// use a larger pool.
     void pass_notice(const QueueEntry& own, std::size_t node) {
         const Waiter& waiter = own.waiter_;
         const std::string name = name_of(own, own.number_);

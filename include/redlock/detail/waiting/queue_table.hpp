@@ -5,6 +5,7 @@
 #include <atomic>
 #include <cstddef>
 #include <map>
+#include <new>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -12,6 +13,7 @@
 #include <vector>
 
 #include "redlock/detail/base/list.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/detail/waiting/local_queue.hpp"
@@ -41,11 +43,21 @@ class QueueTable {
     [[nodiscard]] LocalQueue& find_or_add(const LockSpec& spec) {
         if (LocalQueue* const queue = find(spec)) return *queue;
         const Name view = name_of(spec.awaited());
-        auto& [name, entry] =
-            *queues_.try_emplace({view.resources, std::string{view.modes}, view.permits}).first;
+        auto& [name, entry] = *queues_
+                                   .try_emplace({view.resources, std::string{view.modes}, view.permits},
+                                                fairness_for(spec), spec.awaited())
+                                   .first;
         entry.name = &name;
         queue_count_ = queues_.size();
         return entry;
+    }
+
+    /// Returns the queue that must learn of a release, or null. It adds one if other queues share a resource.
+    [[nodiscard]] LocalQueue* find_for_release(const LockSpec& spec) noexcept try {
+        const auto is_known = [&](const std::string& each) { return fairness_for(spec).contains(each); };
+        return any_of(spec.awaited().resources, is_known) ? &find_or_add(spec) : nullptr;
+    } catch (const std::bad_alloc&) {  // their waiters may then overtake a rival
+        return nullptr;
     }
 
     void erase_if_unused(LocalQueue& queue) noexcept {
@@ -77,6 +89,7 @@ class QueueTable {
 
    private:
     struct Entry : LocalQueue {
+        using LocalQueue::LocalQueue;
         const SpecName* name = nullptr;
         std::optional<TimePoint> kept_until;
         Entry* previous = nullptr;
@@ -95,6 +108,12 @@ class QueueTable {
         return {spec.resources, is_ordered ? std::string_view{} : spec.modes, spec.permits};
     }
 
+    [[nodiscard]] FairnessByResource& fairness_for(const LockSpec& spec) noexcept {
+        return spec.awaited().permits != 0 ? of_pools_ : of_locks_;
+    }
+
+    FairnessByResource of_locks_;  ///< both tables outlive the queues
+    FairnessByResource of_pools_;
     std::map<SpecName, Entry, BySpecName> queues_;
     List<Entry> remembered_;
     std::optional<TimePoint> next_sweep_;

@@ -99,9 +99,10 @@ class Waiting {
         Step step;
         if (wait.has_waited) step = co_await wait_in_line(wait, /*has_queued=*/true);
         while (!step) {
+            const auto made = wait.failures.attempts();
             step = co_await let_others_go_first(wait);
             if (!step) step = co_await attempt(wait);
-            if (!step) step = co_await wait_for_next_attempt(wait);
+            if (!step && wait.failures.attempts() > made) step = co_await wait_for_next_attempt(wait);
         }
         co_return *std::move(step);
     }
@@ -155,7 +156,8 @@ class Waiting {
     }
 
     /// Waits for the reply to the release, and then enlists. In between it leaves the rival time for an
-    /// attempt, which an enlist would delay.
+    /// attempt, which an enlist would delay. Without fencing it enlists at once, because only a notice can
+    /// show a rival that came and went.
     Task<Found> yield_to_rivals(Wait& wait, const HeadStarts& given) {
         const TimeBudget& budget = wait.waiter.budget();
         mark_as_waiting(wait);
@@ -167,7 +169,8 @@ class Waiting {
             const auto delay =
                 budget.attempt_estimate + std::min(budget.attempt_estimate, tuning::timer_lateness);
             if (!given.empty()) step.check_at = given.front().began + delay;
-            if (has_passed(step.check_at, engine_.now()) || has_passed(end, step.check_at))
+            if (!wait.waiter.spec->is_fenced() || has_passed(step.check_at, engine_.now()) ||
+                has_passed(end, step.check_at))
                 step = co_await node_queue_.enlist(wait.entry, end);
         }
         if (step.found == Found::no_queue) co_await queues_.pause(wait.waiter, step.check_at);
@@ -240,6 +243,12 @@ class Waiting {
         queues_.end_attempt(waiter, result ? nullptr : &result.error(), timing.took);
         node_queue_.on_attempt_ended(wait.entry, result ? nullptr : failed.get());
         if (result) co_return std::move(result);
+        // A call must not fail because it has left a free permit to a rival, so that attempt does not count.
+        if (terms.is_last && timing.has_yielded && !wait.failures.is_over(budget.last_start())) {
+            mark_as_waiting(wait);
+            queues_.return_to_line(waiter);
+            co_return co_await wait_in_line(wait, /*has_queued=*/false);
+        }
         wait.arbiter.on_failure(result.error().nodes(), spec->resources.front(), engine_.nodes());
         note_failure(wait, std::move(result).error(), started, failed && failed->arbiter);
         co_return std::nullopt;
@@ -263,6 +272,8 @@ class Waiting {
         const auto made = wait.failures.attempts();
         const bool is_last =
             made + 1 == retry.max_attempts || (made == 0 && (retry.decide || waiter.budget().is_short()));
+        // A call yields for half of its wait at most. The other half must have room for another attempt.
+        const bool has_room = waiter.budget().wait / 2 > head_start_for(waiter.budget().attempt_estimate);
         return queues_.read(waiter, [&](const LocalQueue& queue) {
             return Attempt{.ttl = waiter.how.ttl,
                            .arbiter = wait.arbiter.node(),
@@ -270,7 +281,8 @@ class Waiting {
                            .is_last = is_last,
                            .since_us = queue.wait_list.since_us_of(waiter),
                            .permit = wait.entry.permit(),
-                           .uses_long_timeout = true};
+                           .uses_long_timeout = true,
+                           .yields = !is_last || has_room};
         });
     }
 

@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+// Applies the Fairness of each resource to a local queue. A head start belongs to a resource, so it binds
+// the local calls for every list with that resource, and for every size of a pool (R74).
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "redlock/detail/base/assert.hpp"
+#include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/lock/lease.hpp"
+#include "redlock/detail/protocol/notices.hpp"
+#include "redlock/detail/waiting/fairness.hpp"
+#include "redlock/detail/waiting/waiter.hpp"
+
+namespace redlock { inline namespace v0_6 { namespace detail {
+
+/// What the local queues for one resource have in common. It lasts as long as any of them.
+struct SharedFairness : Fairness {
+    std::size_t queues = 0;
+    std::size_t waiters = 0;
+    std::vector<Waiter*>
+        fronts;  ///< the waiters that have paused at the front of their queues, in that order
+    std::vector<Waiter*> awaiting_reply;  ///< the waiters that the reply to a release must wake
+};
+using FairnessByResource = std::map<std::string, SharedFairness>;
+
+/// The mutex of LocalQueues guards it. Each waiter and lease that it is given belongs to its queue.
+class QueueFairness {
+   public:
+    QueueFairness() = default;
+    /// It delegates, so that the destructor runs if memory runs out.
+    QueueFairness(FairnessByResource& table, const std::vector<std::string>& resources) : QueueFairness{} {
+        table_ = &table;
+        parts_.reserve(resources.size());
+        for (const std::string& resource : resources) {
+            const auto part = table.try_emplace(resource).first;
+            ++part->second.queues;
+            parts_.push_back(part);
+        }
+    }
+    QueueFairness(const QueueFairness&) = delete;
+    QueueFairness& operator=(const QueueFairness&) = delete;
+    ~QueueFairness() {
+        for (const Part part : parts_) {
+            if (--part->second.queues == 0) table_->erase(part);
+        }
+    }
+
+    // ---- waiters -----------------------------------------------------------------------------------
+
+    void on_joined() noexcept {
+        for (const Part part : parts_) ++part->second.waiters;
+    }
+
+    void on_left(Waiter& waiter) noexcept {
+        for (const Part part : parts_) {
+            REDLOCK_ASSERT(part->second.waiters > 0);
+            if (--part->second.waiters <= 1) part->second.set_overloaded(false);
+            part->second.drop_for(&waiter);
+            drop_equal(part->second.fronts, &waiter);
+            drop_equal(part->second.awaiting_reply, &waiter);
+        }
+    }
+
+    /// A waiter for several resources has probably found another of them held, so it needs its own head
+    /// starts no longer. A waiter for one was overtaken, and keeps it.
+    void on_denied(const Waiter& waiter) noexcept {
+        if (parts_.size() == 1) return;
+        for (const Part part : parts_) part->second.drop_for(&waiter);
+    }
+
+    void set_overloaded(bool is_overloaded) noexcept {
+        for (const Part part : parts_) part->second.set_overloaded(is_overloaded);
+    }
+
+    void drop_ended(const Waiter& waiter, TimePoint now) noexcept {
+        for (const Part part : parts_) part->second.drop_ended(waiter.budget(), now);
+    }
+
+    /// Returns the head starts that the waiter must respect, with `ends` adjusted to its budget. If one of
+    /// them lasts until the reply to a release, that reply wakes the waiter.
+    [[nodiscard]] HeadStarts bind(Waiter& waiter, TimePoint now) {
+        HeadStarts binding;
+        for (std::size_t i = 0; i < parts_.size(); ++i) {
+            SharedFairness& shared = parts_[i]->second;
+            if (waiter.state() == WaiterState::front_idle && !has_item(shared.fronts, &waiter))
+                shared.fronts.push_back(&waiter);
+            drop_equal(shared.awaiting_reply, &waiter);
+            for (HeadStart each : shared.head_starts()) {
+                if (!binds(i, each, waiter, now)) continue;
+                each.ends = shared.end_for(each, waiter.budget());
+                each.resource = i;
+                binding.push_back(each);
+                if (!each.rivals) shared.awaiting_reply.push_back(&waiter);
+            }
+        }
+        return binding;
+    }
+
+    [[nodiscard]] bool binds(const Waiter& waiter, TimePoint now) const noexcept {
+        for (std::size_t i = 0; i < parts_.size(); ++i) {
+            for (const HeadStart& each : parts_[i]->second.head_starts()) {
+                if (binds(i, each, waiter, now)) return true;
+            }
+        }
+        return false;
+    }
+
+    /// See Fairness::on_rival_served(). `resource` is an index into the queue's list.
+    void on_rival_served(std::size_t resource, std::size_t permit, const Waiter* notified) noexcept {
+        parts_[resource]->second.on_rival_served(permit, notified);
+    }
+
+    // ---- releases ----------------------------------------------------------------------------------
+
+    /// See Fairness::on_release(). The reply is due by `until`.
+    bool on_release(const Lease& lease, TimePoint now, TimePoint until, bool was_long, bool ends_streak) {
+        const Numbers counters = lease.ceilings();
+        bool awaits_reply = false;
+        for (std::size_t i = 0; i < parts_.size(); ++i) {
+            const HeadStart until_reply{lease.spec->permit, i < counters.size() ? counters[i] : 0, now,
+                                        until};
+            if (parts_[i]->second.on_release(until_reply, was_long, ends_streak)) awaits_reply = true;
+        }
+        return awaits_reply;
+    }
+
+    /// See Fairness::on_reply(). The release `ran` on the nodes at that time.
+    bool on_reply(const Lease& lease, const RivalsByResource& rivals, TimePoint ran, std::int64_t now_us) {
+        const Numbers counters = lease.ceilings();
+        bool was_awaited = false;
+        for (std::size_t i = 0; i < parts_.size(); ++i) {
+            HeadStart given{lease.spec->permit, i < counters.size() ? counters[i] : 0, ran, ran};
+            if (!rivals.empty()) given.rivals = rivals[i];
+            if (parts_[i]->second.on_reply(given, now_us)) was_awaited = true;
+        }
+        return was_awaited;
+    }
+
+    /// Wakes the waiters of any queue that have waited for this reply. A rival in another process may be
+    /// frozen, and then notifies nobody. So it also wakes the first waiter that `must_yield` to each such
+    /// rival.
+    template <class Wake, class MustYield>
+    void wake_after_reply(const RivalsByResource& rivals, const Wake& wake, const MustYield& must_yield) {
+        for (std::size_t i = 0; i < parts_.size(); ++i) {
+            SharedFairness& shared = parts_[i]->second;
+            for (Waiter* const waiter : shared.awaiting_reply) wake(*waiter);
+            shared.awaiting_reply.clear();
+            if (rivals.empty() || !rivals[i] || rivals[i]->sole_local != nullptr) continue;
+            const auto first = std::find_if(shared.fronts.begin(), shared.fronts.end(), must_yield);
+            if (first != shared.fronts.end()) wake(**first);
+        }
+    }
+
+    [[nodiscard]] bool may_pass_on(std::size_t passes, std::size_t waiters, TimePoint now) const noexcept {
+        return all_of(parts_, [&](Part part) { return part->second.may_pass_on(passes, waiters, now); });
+    }
+    [[nodiscard]] bool has_rivals() const noexcept {
+        return any_of(parts_, [](Part part) { return part->second.has_rivals(); });
+    }
+    [[nodiscard]] bool is_overloaded() const noexcept {
+        return any_of(parts_, [](Part part) { return part->second.is_overloaded(); });
+    }
+    /// Returns all head starts, if the queue is for a pool.
+    [[nodiscard]] const HeadStarts& of_pool() const noexcept { return parts_[0]->second.head_starts(); }
+
+   private:
+    using Part = FairnessByResource::iterator;
+
+    [[nodiscard]] bool binds(std::size_t resource, const HeadStart& given, const Waiter& waiter,
+                             TimePoint now) const noexcept {
+        const LockSpec& spec = *waiter.spec;
+        if (given.is_for(&waiter) || given.permit >= std::max<std::size_t>(spec.permits, 1)) return false;
+        const bool reads = spec.has_readers() && spec.modes[resource] == '1';
+        return parts_[resource]->second.binds(given, waiter.budget(), reads, now);
+    }
+
+    FairnessByResource* table_ = nullptr;
+    std::vector<Part> parts_;  ///< in the order of the queue's list
+};
+
+}}}  // namespace redlock::detail
