@@ -118,6 +118,7 @@ class FairPlanner {
             };
         }
         if (kind_ != Kind::permits) {
+            if (meets_limit_of_called_writers()) return;
             const auto lists = static_cast<Plan::Lists>(random_.below(3));
             for (Plan::Loop& loop : plan_.loops) loop.lists = lists;
         } else if (plan_.visitor != Plan::Visitor::freezes) {
@@ -126,6 +127,13 @@ class FairPlanner {
             for (Plan::Loop& loop : plan_.loops) ++loop.call.permits;
             ++plan_.calls.front().permits;
         }
+    }
+
+    /// A called writer keeps readers out for 100 ms (R47), even if it is frozen, and no longer if it is far.
+    /// Calls for different lists share no local queue that would hide this.
+    [[nodiscard]] bool meets_limit_of_called_writers() const {
+        const bool is_too_far = plan_.client_count > 2 && plan_.longest_round_trip() > milliseconds{100};
+        return kind_ != Kind::lock && (is_too_far || plan_.visitor == Plan::Visitor::freezes);
     }
 
     Random random_;

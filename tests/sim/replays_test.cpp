@@ -156,6 +156,10 @@ TEST(Replay, R55_far_nodes_do_not_seem_silent_to_an_early_waiter) {
     EXPECT_TRUE(has_reached_mark);
 }
 
+TEST(Replay, a_writer_that_is_back_in_line_after_decide_passes_its_notice_on) {
+    replay({Family::fairness, 27810}, "notice_for_waiter_in_line");
+}
+
 // One client is ten times as far from a node as the others, and there is no node to spare.
 TEST(Replay, a_race_may_stay_undecided_if_the_patience_is_too_short_for_the_farthest_contender) {
     replay_with_any_seed(race_after(plan_of({Family::granting, 13'689'860})), Excuse::far_contender);

@@ -18,16 +18,17 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// only until the queue expires.
 ///
 /// ARGV[5] may have a digit per resource, which is 1 if the waiter yields it. The waiter queues for such a
-/// resource even if it is free, with a PTTL of 0, unless its counter has risen and nobody else waits (R74).
-/// With fencing, the counters follow in KEYS, and their old values in ARGV.
+/// resource even if it is free, unless its counter has risen and nobody else waits (R74). The PTTL is then 0,
+/// whoever holds the others. With fencing, the counters follow in KEYS, and their old values in ARGV.
 inline constexpr std::string_view enlist_text = R"(
 local k = #KEYS / (ARGV[6] and 3 or 2)
-local lefts, behind_writer = {}, {}
+local lefts, behind_writer, is_yielding = {}, {}, false
 for i = 1, k do
   local is_held = redis.call('EXISTS', KEYS[i]) == 1
   local yields = ARGV[5] and not is_held and string.byte(ARGV[5], i) == 49 and
     (not (ARGV[6] and has_risen(KEYS[2 * k + i], ARGV[5 + i])) or
       ((ask('ZRANGE', KEYS[k + i], '0', '0') or {})[1] or ARGV[1]) ~= ARGV[1])
+  is_yielding = is_yielding or yields
   if not yields and ARGV[4] and string.byte(ARGV[4], i) == 49 and (not is_held or reading_in(ask('GET', KEYS[i]))) then
     behind_writer[i] = writer_ahead(KEYS[k + i], tonumber(ARGV[2]), not is_held and KEYS[i])
     is_held = behind_writer[i]
@@ -55,6 +56,7 @@ for i = 1, k do
     if holder and not reading_in(holder) then holders = holders .. string.sub(holder, 1, 1024) end
   end
 end
+if is_yielding then longest = 0 end
 return no_notices() or {1, longest, last, tonumber(string.sub(redis.sha1hex(holders), 1, 12), 16)})";
 inline constexpr Script enlist_script{7,
                                       {lua::ask, lua::waiters, lua::queues, lua::clock, lua::writer_ahead,

@@ -75,6 +75,7 @@ class ModelQueues {
     ModelReply enlist() {
         const std::string_view modes = arguments_.size() > 3 ? arguments_[3] : "";
         std::vector<std::pair<std::size_t, std::optional<std::int64_t>>> held;
+        bool is_yielding = false;
         const std::string_view yielded = arguments_.size() > 4 ? arguments_[4] : "";
         for (std::size_t i = 0; i < count(); ++i) {
             bool is_held = store_.exists(keys_[i]);
@@ -82,6 +83,7 @@ class ModelQueues {
             const bool was_served = i < counters() && has_risen(2 * count() + i, 5 + i);
             const bool yields = i < yielded.size() && yielded[i] == '1' && !is_held &&
                                 (!was_served || has_other_first(queue_of(i)));
+            is_yielding = is_yielding || yields;
             if (!yields && i < modes.size() && modes[i] == '1' && (!is_held || store_.reading_at(keys_[i]))) {
                 behind_writer =
                     channels_.writer_ahead(store_, queue_of(i), keys_[i], ModelStore::number(arguments_[1]));
@@ -103,6 +105,7 @@ class ModelQueues {
             const ModelStore::Entry* holder = store_.find(keys_[i]);
             if (holder != nullptr && !ModelStore::reading_in(holder)) holders += holder->value;
         }
+        if (is_yielding) longest = 0;
         return ModelReply::numbers({1, longest, rank, ModelStore::digest_of(holders)});
     }
 

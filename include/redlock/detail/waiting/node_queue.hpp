@@ -105,11 +105,8 @@ class NodeQueue {
         Enlisted result = verdict != Verdict::success ? on_free(own, planned)
                           : waiter.spec->permits == 0 ? on_queued(own, *round, given, planned)
                                                       : on_vacancies(own, *round, given, planned);
-        // The reply does not say which resource of a list has a holder.
-        const bool shows_rivals = result.found == Found::free ||
-                                  (result.found == Found::holder && waiter.spec->resources.size() == 1);
         for (const HeadStart& each : given) {
-            if (shows_rivals && each.permit == own.permit_.value_or(0))
+            if (result.found != Found::head_start && each.permit == own.permit_.value_or(0))
                 queues_.note_rival_served(waiter, each.resource, each.permit, /*is_notice=*/false);
         }
         result.check_at = first_of(result.check_at, waiter.budget().last_start());
@@ -154,6 +151,10 @@ class NodeQueue {
         if (enlisted == enlisted_.end()) return;  // the waiter has left the queue
         QueueEntry& own = *enlisted->second;
         const Waiter& waiter = own.waiter_;
+        // A writer behind readers stays enlisted, even if another call takes the front while it runs
+        // `decide`.
+        REDLOCK_MARK("notice_for_waiter_in_line", waiter.state() == WaiterState::in_line);
+        if (waiter.state() == WaiterState::in_line) return delist(own);
         if (waiter.spec->permits != 0) own.permit_ = permit_in_notice(payload);
         if (own.permit_ >= waiter.spec->permits) pass_notice(own, node);
         const bool is_new = !has_item(own.notified_by_, node);

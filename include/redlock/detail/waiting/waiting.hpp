@@ -113,6 +113,7 @@ class Waiting {
         bool has_checked_silence = false;
         while (const auto suspended = queues_.advance_or_suspend(wait.waiter, has_checked_silence)) {
             has_queued = true;
+            if (wait.entry.notices() > 0) node_queue_.delist(wait.entry);  // passes the notice on
             const Verdict verdict = co_await engine_.suspend(suspended, wait.waiter.call);
             if (verdict == Verdict::cancelled) co_return wait.failures.cancelled();
             if (verdict == Verdict::success) continue;
