@@ -111,6 +111,8 @@ class FairPlanner {
 
     /// A head start must not depend on the busy calls' other resources, their retries or the pools' sizes.
     void vary_calls() {
+        // Such a visitor outlasts the call of a writer (R47), and the retry delays of a second busy process.
+        if (plan_.client_count > 2 && plan_.longest_round_trip() > milliseconds{100}) return;
         if (random_.chance(50)) {
             plan_.options.retry.decide = [base = plan_.options.retry.base](std::uint32_t attempts,
                                                                            const Failure&) {
@@ -118,7 +120,8 @@ class FairPlanner {
             };
         }
         if (kind_ != Kind::permits) {
-            if (meets_limit_of_called_writers()) return;
+            // A frozen writer that is called keeps readers out (R47), also after each writer of another list.
+            if (kind_ != Kind::lock && plan_.visitor == Plan::Visitor::freezes) return;
             const auto lists = static_cast<Plan::Lists>(random_.below(3));
             for (Plan::Loop& loop : plan_.loops) loop.lists = lists;
         } else if (plan_.visitor != Plan::Visitor::freezes) {
@@ -127,13 +130,6 @@ class FairPlanner {
             for (Plan::Loop& loop : plan_.loops) ++loop.call.permits;
             ++plan_.calls.front().permits;
         }
-    }
-
-    /// A called writer keeps readers out for 100 ms (R47), even if it is frozen, and no longer if it is far.
-    /// Calls for different lists share no local queue that would hide this.
-    [[nodiscard]] bool meets_limit_of_called_writers() const {
-        const bool is_too_far = plan_.client_count > 2 && plan_.longest_round_trip() > milliseconds{100};
-        return kind_ != Kind::lock && (is_too_far || plan_.visitor == Plan::Visitor::freezes);
     }
 
     Random random_;

@@ -157,7 +157,11 @@ TEST(Replay, R55_far_nodes_do_not_seem_silent_to_an_early_waiter) {
 }
 
 TEST(Replay, a_writer_that_is_back_in_line_after_decide_passes_its_notice_on) {
-    replay({Family::fairness, 27810}, "notice_for_waiter_in_line");
+    replay({Family::fairness, 27'810}, "notice_for_waiter_in_line");
+}
+
+TEST(Replay, a_first_attempt_under_decide_stops_chasing_a_busy_permit) {
+    replay({Family::fairness, 64'486}, "waiter_is_outpaced");
 }
 
 // One client is ten times as far from a node as the others, and there is no node to spare.

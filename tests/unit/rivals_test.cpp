@@ -318,7 +318,9 @@ using RivalsWithoutFencing = RivalsOfMany;
 
 // A rival that is as far away releases one round trip after the reply. Only its notice ends the head start.
 TEST_F(RivalsWithoutFencing, R74_find_this_waiter_in_the_queue_however_brief_they_are) {
-    change_holder();  // the queue learns how long an attempt takes
+    unlock();
+    start_next();
+    await_next();  // the queue learns how long an attempt takes
     unlock();
     const auto answered = world.clock.now();
     start_next();

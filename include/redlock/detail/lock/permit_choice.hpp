@@ -26,8 +26,12 @@ class PermitChoice {
 
     [[nodiscard]] bool may_go_on() const noexcept { return is_last_attempt_ || tries_ < tries_max; }
 
+    /// Returns true if permits keep changing hands faster than this attempt can ask for them.
+    [[nodiscard]] bool is_outpaced() const noexcept { return retaken_ >= tries_max; }
+
     /// Call it when the round for `permit` has failed. If `is_taken` is false, the vote was split.
     void note_failure(std::size_t permit, bool is_taken) {
+        if (is_taken && taken_[permit]) ++retaken_;
         taken_[permit] = is_taken;
         if (is_last_attempt_ && !is_taken) split_.push_back(permit);
         drop_if(split_, [this](std::size_t each) { return taken_[each]; });
@@ -52,6 +56,7 @@ class PermitChoice {
     std::vector<std::size_t> split_;  ///< the permits that all contenders may have given up
     unsigned tries_ = 0;
     unsigned doubts_ = 0;
+    unsigned retaken_ = 0;  ///< how often a permit was taken, then free, and then taken again
 };
 
 }}}  // namespace redlock::detail

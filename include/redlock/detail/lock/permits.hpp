@@ -69,6 +69,9 @@ class Permits {
         bool has_met_contender = attempt.arbiter.has_value();
         while (choice.may_go_on() && !has_passed(rest.latest, scheduler_.now())) {
             choice.note_failure(permit, /*is_taken=*/attempt.is_last || names_holder(failed->ballots));
+            // Only the queue gets a call past a busy holder.
+            REDLOCK_MARK("waiter_is_outpaced", attempt.yields && choice.is_outpaced());
+            if (attempt.yields && choice.is_outpaced()) break;
 
             const auto answered = make_ref<Suspended>(rest.latest);
             const Ref<const VacancyQuery> query = join_query(pool, attempt.patience(), answered);

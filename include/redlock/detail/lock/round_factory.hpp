@@ -64,7 +64,7 @@ struct Attempt {
     std::int64_t since_us = never_waited;  ///< only writers that have waited longer keep a reader out
     std::optional<std::size_t> permit{};   ///< the permit to ask for first
     bool uses_long_timeout = false;        ///< see Patience
-    bool yields = false;                   ///< it looks for no permit that is left to a rival (R74)
+    bool yields = false;                   ///< its call can wait, so it leaves rivals their permits (R74)
 
     [[nodiscard]] Patience patience() const noexcept { return {ttl, uses_long_timeout}; }
 };

@@ -37,7 +37,7 @@ class QueueFairness {
     QueueFairness() = default;
     /// It delegates, so that the destructor runs if memory runs out.
     QueueFairness(FairnessByResource& table, const std::vector<std::string>& resources) : QueueFairness{} {
-        table_ = &table;
+        table_ = &table;  // NOLINT(cppcoreguidelines-prefer-member-initializer): it delegates
         parts_.reserve(resources.size());
         for (const std::string& resource : resources) {
             const auto part = table.try_emplace(resource).first;
