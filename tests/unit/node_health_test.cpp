@@ -158,7 +158,8 @@ TEST_F(NodeLog, R78_a_client_that_is_only_denied_sees_the_end_of_BUSY) {
         EXPECT_FALSE(got(locks().try_lock("taken", 10s)));
         world[0]->says = nullptr;
     }
-    EXPECT_THAT(warnings(), ElementsAre(HasSubstr("hangs"), HasSubstr("SCRIPT KILL"), HasSubstr("accepts requests again")));
+    EXPECT_THAT(warnings(), ElementsAre(HasSubstr("hangs"), HasSubstr("SCRIPT KILL"),
+                                        HasSubstr("accepts requests again")));
 }
 
 TEST_F(NodeLog, R78_a_restart_ends_with_its_quarantine) {

@@ -106,7 +106,7 @@ class Command {
 };
 
 /// Names the function that reads a reply; see read_reply().
-enum class ReplyForm : std::uint8_t { number, grant, restore, peek, time, text };
+enum class ReplyForm : std::uint8_t { number, grant, restore, peek, time, text, queue };
 
 /// Tells a node how to treat a kind of command.
 struct CommandTraits {
@@ -148,7 +148,7 @@ inline constexpr std::array<CommandTraits, 19> command_traits{{
     {.kind = Command::Kind::restore, .reply = ReplyForm::restore, .makes_keys = true},
     {.kind = Command::Kind::release, .is_release = true, .may_run_late = true},
     {.kind = Command::Kind::peek, .reply = ReplyForm::peek, .checks_role = true},
-    {.kind = Command::Kind::enlist, .values_in_yes = 3},
+    {.kind = Command::Kind::enlist, .reply = ReplyForm::queue, .values_in_yes = 3},
     {.kind = Command::Kind::delist, .may_run_late = true},
     {.kind = Command::Kind::load},
     {.kind = Command::Kind::time, .reply = ReplyForm::time, .checks_role = true, .is_always_answered = true},
@@ -156,7 +156,7 @@ inline constexpr std::array<CommandTraits, 19> command_traits{{
     {.kind = Command::Kind::probe, .reply = ReplyForm::grant, .obeys_quarantine = true},
     {.kind = Command::Kind::announce, .reply = ReplyForm::text, .may_be_refused = true},
     {.kind = Command::Kind::share, .reply = ReplyForm::grant, .obeys_quarantine = true, .checks_role = true},
-    {.kind = Command::Kind::vacancies, .reply = ReplyForm::grant, .obeys_quarantine = true},
+    {.kind = Command::Kind::vacancies, .reply = ReplyForm::queue, .obeys_quarantine = true},
     {.kind = Command::Kind::will, .reply = ReplyForm::grant, .holds_keys = true, .may_run_late = true},
     {.kind = Command::Kind::watch, .is_always_answered = true, .goes_alone = true},
     {.kind = Command::Kind::look, .reply = ReplyForm::grant, .makes_keys = true},

@@ -256,6 +256,26 @@ local function reading_in(value)
   return tonumber(floor), sole ~= '' and sole or nil
 end)";
 
+/// Returns a space and the owner that one of our tokens names, and '' for any other value.
+inline constexpr std::string_view owner_in = R"(
+local function owner_in(token)
+  local name, random = string.match(token, '^(%S+):(%x+)$')
+  return random and #random == 40 and ' ' .. name or ''
+end)";
+
+/// note_owner() takes the value of a resource. with_owners() puts the owners of the first three writers or
+/// sole readers, if there are any, as one text before the elements of a reply.
+inline constexpr std::string_view owners = R"(
+local owners, named = '', 0
+local function note_owner(value)
+  local token = select(2, reading_in(value)) or value
+  if token and #token > 41 and #token <= 128 and named < 3 then owners, named = owners .. owner_in(token), named + 1 end
+end
+local function with_owners(reply)
+  if owners ~= '' then table.insert(reply, 1, owners) end
+  return reply
+end)";
+
 }  // namespace lua
 
 }}}  // namespace redlock::detail

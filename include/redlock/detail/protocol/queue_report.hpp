@@ -6,8 +6,11 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <string>
+#include <string_view>
 #include <vector>
 
+#include "redlock/detail/base/fields.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 #include "redlock/detail/protocol/vacancies.hpp"
@@ -52,6 +55,24 @@ struct QueueReport {
         if (lists_permits(ballot, permits)) report.rank = std::max(report.rank, ballot.values[0]);
     }
     return report;
+}
+
+/// Returns the owners that a quorum has named to a waiter, as "a, b".
+[[nodiscard]] inline std::string owners_of(const Ballots& ballots) {
+    std::string owners;
+    for (const Ballot& ballot : ballots) {
+        for (std::string_view rest = ballot.text; !rest.empty();) {
+            const std::string_view owner = take_field(rest, ' ');
+            const auto names_it = [&](const Ballot& each) {
+                return each.vote == Vote::granted &&
+                       (each.text + " ").find(joined({" ", owner, " "})) != std::string::npos;
+            };
+            if (count_if(ballots, names_it) < quorum_of(ballots.size())) continue;
+            if (joined({" ", owners, ", "}).find(joined({" ", owner, ", "})) == std::string::npos)
+                owners += joined({owners.empty() ? "" : ", ", owner});
+        }
+    }
+    return owners;
 }
 
 /// Returns the holder that a quorum names, or -1 if there is none.

@@ -12,7 +12,8 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// ttl, and the modes if the waiter reads any resource. Returns 0 if the waiter could take all resources, so
 /// it should try at once. Otherwise queues the waiter and returns {1, PTTL, rank, holder}: the resource is
 /// held for at most PTTL (2^53 - 1 if it has no ttl), `rank` waiters are ahead, and `holder` is a digest of
-/// the holder's token. If no release can notify the waiter, the reply is an error, so the waiter polls.
+/// the holder's token; see also lua::owners. If no release can notify the waiter, the reply is an error, so
+/// the waiter polls.
 ///
 /// A reader that waits behind a writer does not prolong the queue, so a writer that hangs keeps readers out
 /// only until the queue expires.
@@ -53,14 +54,16 @@ for i = 1, k do
     local rank = redis.pcall('ZRANK', KEYS[k + i], ARGV[1])
     if type(rank) == 'number' then last = math.max(last, rank) end
     local holder = ask('GET', KEYS[i])
+    note_owner(holder)
     if holder and not reading_in(holder) then holders = holders .. string.sub(holder, 1, 1024) end
   end
 end
 if is_yielding then longest = 0 end
-return no_notices() or {1, longest, last, tonumber(string.sub(redis.sha1hex(holders), 1, 12), 16)})";
-inline constexpr Script enlist_script{7,
-                                      {lua::ask, lua::waiters, lua::queues, lua::clock, lua::writer_ahead,
-                                       lua::reading_in, lua::no_notices, lua::has_risen, enlist_text}};
+return no_notices() or with_owners({1, longest, last, tonumber(string.sub(redis.sha1hex(holders), 1, 12), 16)}))";
+inline constexpr Script enlist_script{
+    7,
+    {lua::ask, lua::waiters, lua::queues, lua::clock, lua::writer_ahead, lua::reading_in, lua::no_notices,
+     lua::has_risen, lua::owner_in, lua::owners, enlist_text}};
 
 /// KEYS: resources, then their queues. ARGV: "channel number" of the waiter that leaves. If the waiter was
 /// notified and the resource is still free, the notice went unused, so the next waiter is notified. If the
@@ -86,7 +89,7 @@ inline constexpr Script delist_script{8,
                                        lua::writer_ahead, lua::reading_in, delist_text}};
 
 /// KEYS: the permits. Returns {1, rank, the time in ms until each permit is free}. With the ARGV of enlist,
-/// the last key is the permits' queue, and the waiter joins it.
+/// the last key is the permits' queue, and the waiter joins it and learns the lua::owners.
 ///
 /// If the waiter yields permits (R74), ARGV[4] is the size of the pool. The number of each yielded permit and
 /// the old value of its counter follow. Such a permit counts as held unless its counter has risen. With
@@ -111,9 +114,12 @@ redis.call('ZADD', queue, ARGV[2], ARGV[1])
 if life < tonumber(ARGV[3]) then redis.call('PEXPIRE', queue, ARGV[3]) end
 local rank = redis.pcall('ZRANK', queue, ARGV[1])
 if type(rank) == 'number' then reply[2] = rank end
-return no_notices() or reply)";
+for i = 1, math.min(k, 3) do note_owner(ask('GET', KEYS[i])) end
+return no_notices() or with_owners(reply))";
 inline constexpr Script vacancies_script{
-    10, {lua::ask, lua::waiters, lua::queues, lua::no_notices, lua::has_risen, vacancies_text}};
+    10,
+    {lua::ask, lua::waiters, lua::queues, lua::no_notices, lua::has_risen, lua::reading_in, lua::owner_in,
+     lua::owners, vacancies_text}};
 
 /// KEYS: any number of permits, then their queue. ARGV as for delist. If the waiter was notified and one of
 /// these permits is free, the next waiter is notified. If ARGV[2] gives the time at which the waiter began to

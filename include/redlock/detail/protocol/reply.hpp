@@ -37,6 +37,10 @@ class Elements {
     [[nodiscard]] bool empty() const noexcept { return size_ == 0; }
     [[nodiscard]] const T& front() const noexcept { return (*this)[0]; }
     [[nodiscard]] const T& operator[](std::size_t i) const noexcept { return std::span{first_, size_}[i]; }
+    void drop_front() noexcept {
+        ++first_;
+        --size_;
+    }
 
    private:
     const T* first_ = nullptr;
@@ -99,6 +103,7 @@ struct Ballot {
     ///   - release: five numbers for each waiter that it notified; see rivals_in();
     ///   - enlist: the holder's PTTL in ms, the waiter's rank, a digest of the holder's token;
     ///   - vacancies: the waiter's rank, then the time in ms until each permit is free;
+    ///     for both, `text` has a space before each owner; see lua::owners;
     ///   - peek: PTTL in ms and counter, or -1 for a foreign counter; `text` names the holder;
     ///   - will: a KeyFate;
     ///   - TIME: microseconds since 1970.
@@ -242,12 +247,24 @@ using Ballots = PerNode<Ballot>;
     return {Vote::refused, "an unexpected reply", {}};
 }
 
+/// Reads the reply to an enlist or to a question for vacancies, which may begin with lua::owners.
+[[nodiscard]] inline Ballot read_queue_reply(const CommandTraits& traits, Reply reply) {
+    const bool has_owners = !reply.elements.empty() && reply.elements.front().kind == Reply::Kind::text;
+    const std::string_view owners = has_owners ? reply.elements.front().text : "";
+    if (has_owners) reply.elements.drop_front();
+    Ballot answer =
+        traits.kind == Command::Kind::enlist ? read_number_reply(traits, reply) : read_acquire_reply(reply);
+    if (answer.vote == Vote::granted) answer.text = printable(cut_to(owners, 300));
+    return answer;
+}
+
 /// Turns a reply into a ballot. Only an explicit yes is granted. An error is a refusal with the node's text.
 [[nodiscard]] inline Ballot read_reply(Command::Kind kind, const Reply& reply) {
     if (reply.kind == Reply::Kind::error) return {Vote::refused, std::string{reply.text}, {}};
     const CommandTraits& traits = traits_of(kind);
     switch (traits.reply) {
         case ReplyForm::grant: return read_acquire_reply(reply);
+        case ReplyForm::queue: return read_queue_reply(traits, reply);
         case ReplyForm::peek: return read_peek_reply(reply);
         case ReplyForm::time: return read_time_reply(reply);
         case ReplyForm::text: return read_question_reply(reply);

@@ -205,10 +205,6 @@ inline constexpr Script will_script{18, {lua::ask, lua::counters, lua::waiters, 
 ///   - the PTTL;
 ///   - the counter, or -1 if it is not in our format.
 inline constexpr std::string_view peek_text = R"(
-local function owner_in(token)
-  local name, random = string.match(token, '^(%S+):(%x+)$')
-  return random and #random == 40 and ' ' .. name or ''
-end
 local token = redis.call('GET', KEYS[1])
 token = token and string.sub(token, 1, 1024)
 local holder = token and string.sub(redis.sha1hex(token), 1, 8) .. owner_in(token) or ''
@@ -222,6 +218,7 @@ if floor then
   holder = 'readers ' .. math.max(#readers, 1) .. table.concat(readers)
 end
 return {holder, redis.call('PTTL', KEYS[1]), counter_at(KEYS[2]) or -1})";
-inline constexpr Script peek_script{9, {lua::ask, lua::counters, lua::clock, lua::reading_in, peek_text}};
+inline constexpr Script peek_script{
+    9, {lua::ask, lua::counters, lua::clock, lua::reading_in, lua::owner_in, peek_text}};
 
 }}}  // namespace redlock::detail

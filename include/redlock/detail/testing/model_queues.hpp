@@ -72,6 +72,20 @@ class ModelQueues {
         return store_.rank_of(queue, waiter());
     }
 
+    void note_owner(const ModelStore::Entry* entry) {
+        if (entry == nullptr) return;
+        const auto reading = ModelStore::reading_in(entry);
+        const std::string& token = reading && !reading->sole.empty() ? reading->sole : entry->value;
+        if (token.size() > 41 && token.size() <= 128 && named_++ < 3)
+            ModelStore::append_owner(owners_, token);
+    }
+
+    [[nodiscard]] ModelReply with_owners(ModelReply reply) const {
+        reply.text = owners_;
+        reply.has_text = !owners_.empty();
+        return reply;
+    }
+
     ModelReply enlist() {
         const std::string_view modes = arguments_.size() > 3 ? arguments_[3] : "";
         std::vector<std::pair<std::size_t, std::optional<std::int64_t>>> held;
@@ -103,10 +117,11 @@ class ModelQueues {
             const std::int64_t left = behind_writer.value_or(store_.pttl(keys_[i]));
             longest = std::max(longest, left == -1 ? ModelStore::largest_counter : left);
             const ModelStore::Entry* holder = store_.find(keys_[i]);
+            note_owner(holder);
             if (holder != nullptr && !ModelStore::reading_in(holder)) holders += holder->value;
         }
         if (is_yielding) longest = 0;
-        return ModelReply::numbers({1, longest, rank, ModelStore::digest_of(holders)});
+        return with_owners(ModelReply::numbers({1, longest, rank, ModelStore::digest_of(holders)}));
     }
 
     ModelReply delist() {
@@ -148,7 +163,8 @@ class ModelQueues {
         if (!store_.queue_left(keys_.back())) return ModelReply::foreign();
         store_.before_write();
         reply.elements[1] = join(keys_.back(), true);
-        return reply;
+        for (std::size_t i = 0; i < permits && i < 3; ++i) note_owner(store_.find(keys_[i]));
+        return with_owners(std::move(reply));
     }
 
     ModelReply permit_delist() {
@@ -172,6 +188,8 @@ class ModelQueues {
     ModelChannels& channels_;
     const Words keys_;
     const Words arguments_;
+    std::string owners_;
+    std::size_t named_ = 0;
 };
 
 }}}  // namespace redlock::detail

@@ -273,24 +273,14 @@ class ModelScripts {
             if (readers.size() > 1000) readers.erase(readers.begin(), readers.end() - 1000);
             reply.text = "readers " + std::to_string(std::max<std::size_t>(readers.size(), 1));
             for (const std::string& reader : readers) {
-                if (reader.size() <= 128) append_owner(reply.text, reader);
+                if (reader.size() <= 128) ModelStore::append_owner(reply.text, reader);
             }
             return reply;
         }
         const std::string_view token = std::string_view{holder->value}.substr(0, 1024);
         reply.text.assign(sha1_hex(token).data(), 8);
-        append_owner(reply.text, token);
+        ModelStore::append_owner(reply.text, token);
         return reply;
-    }
-
-    static void append_owner(std::string& text, std::string_view token) {
-        constexpr std::size_t random_size = 40;  // a token with an owner is "<owner>:<random>"
-        if (token.size() < random_size + 2) return;
-        const std::size_t colon = token.size() - random_size - 1;
-        const bool has_owner =
-            token[colon] == ':' && token.find_first_of(" \t\n\v\f\r") == std::string_view::npos &&
-            token.find_first_not_of("0123456789abcdefABCDEF", colon + 1) == std::string_view::npos;
-        if (has_owner) text.append(" ").append(token.substr(0, colon));
     }
 
     ModelStore& store_;

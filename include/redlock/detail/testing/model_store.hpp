@@ -139,6 +139,17 @@ class ModelStore {
     }
     [[nodiscard]] std::optional<Reading> reading_at(std::string_view key) { return reading_in(find(key)); }
 
+    /// Appends what lua::owner_in returns.
+    static void append_owner(std::string& text, std::string_view token) {
+        constexpr std::size_t random_size = 40;  // a token with an owner is "<owner>:<random>"
+        if (token.size() < random_size + 2) return;
+        const std::size_t colon = token.size() - random_size - 1;
+        const bool has_owner =
+            token[colon] == ':' && token.find_first_of(" \t\n\v\f\r") == std::string_view::npos &&
+            token.find_first_not_of("0123456789abcdefABCDEF", colon + 1) == std::string_view::npos;
+        if (has_owner) text.append(" ").append(token.substr(0, colon));
+    }
+
     /// Returns the next value of a fencing counter, as lua::next_values does.
     [[nodiscard]] std::optional<std::int64_t> next_value(std::string_view key, std::string_view proposed,
                                                          std::int64_t numbers = 1) {

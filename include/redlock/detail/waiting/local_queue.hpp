@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <string>
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/time_point.hpp"
@@ -41,12 +42,14 @@ struct LocalQueue {
     /// Set when a local call queues. An unlock that finds no waiter clears it, and waits briefly for one.
     bool had_local_contention = false;
     std::optional<TimePoint> taken_until;          ///< when the holder's lease ends, as the last denial said
+    std::string owners;                            ///< of the holders, as the last enlist said
     std::optional<TimePoint> polled_until;         ///< a holder notified nobody, so waiters poll until then
     std::chrono::nanoseconds attempt_estimate{0};  ///< a cautious estimate, from the recent attempts
 
     void add(Waiter& waiter) noexcept {
         if (wait_list.size() == 0) {
             outage = {};
+            owners.clear();
             is_open = true;
             if (!held && !shared) gaps = {};
         }
@@ -67,6 +70,7 @@ struct LocalQueue {
         passes = 0;
         is_open = true;
         taken_until.reset();
+        owners.clear();
         outage.on_answer();
     }
 

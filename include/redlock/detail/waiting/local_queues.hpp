@@ -232,6 +232,11 @@ class LocalQueues {
         table_.remember(*waiter.queue_, until);
     }
 
+    void note_owners(const Waiter& waiter, std::string owners) {
+        const Lock lock{mutex_};
+        if (waiter.queue_ != nullptr) waiter.queue_->owners = std::move(owners);
+    }
+
     void note_rival_served(const Waiter& waiter, std::size_t resource, std::size_t permit, bool is_notice) {
         const Lock lock{mutex_};
         if (waiter.queue_ != nullptr)

@@ -102,6 +102,7 @@ class NodeQueue {
         note_refusals(own, round->ballots);
         if (verdict != Verdict::success && round->tally.denied() <= engine_.size() - quorum())
             co_return Enlisted{Found::no_queue, planned};
+        queues_.note_owners(waiter, owners_of(round->ballots));
         Enlisted result = verdict != Verdict::success ? on_free(own, planned)
                           : waiter.spec->permits == 0 ? on_queued(own, *round, given, planned)
                                                       : on_vacancies(own, *round, given, planned);

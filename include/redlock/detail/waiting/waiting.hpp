@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "redlock/detail/base/lazy.hpp"
@@ -61,10 +62,13 @@ class Waiting {
             }
         }
         Result<LeasePtr> result = co_await contend(wait);
+        std::string owners;
+        if (!result) owners = queues_.read(waiter, [](const LocalQueue& queue) { return queue.owners; });
         // The waiter may have been passed a lease at any time until now.
         if (LeasePtr lease = queues_.leave(waiter, result ? *result : nullptr)) co_return lease;
         Failure failure = std::move(result).error();
         failure.add_details(wait.entry.refusals());
+        if (failure == errc::contended && !owners.empty()) failure.set_advice("last seen held by " + owners);
         co_return failure;
     }
 
