@@ -50,6 +50,8 @@ TEST_F(HolderInMessage, is_named_for_each_kind_of_lock) {
     EXPECT_TRUE(names("c", "reader:2"));
     EXPECT_TRUE(names({"free", "a", "b", "c"}, "writer:1, reader:2"));
     EXPECT_TRUE(names(one_of("pool", 2), "first:3, second:4"));
+    const Lock rest = held_by("rest:5", {"pool/2", "pool/3"});
+    EXPECT_TRUE(names(one_of("pool", 4), "first:3, second:4, rest:5 (permits 0 to 2)"));
 }
 
 TEST_F(HolderInMessage, is_named_to_a_call_that_never_reaches_the_front) {

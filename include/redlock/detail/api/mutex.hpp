@@ -11,6 +11,7 @@
 #include <optional>
 #include <stdexcept>
 #include <string>
+#include <string_view>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -124,6 +125,11 @@ inline void OccupancyDeleter::operator()(Occupancy* occupancy) const noexcept {
         "this process itself holds " + (names.empty() ? std::string{"nothing"} : in_quotes(names.front()))};
 }
 
+[[nodiscard]] inline Failure held_already(const Resources& resources, std::string_view what) {
+    return Failure{errc::invalid_argument,
+                   joined({in_quotes(resources.names()), ": this thread already holds ", what})};
+}
+
 /// Returns the resources of a SharedMutex, marked as shared() for its readers.
 [[nodiscard]] inline Resources for_readers(const Resources& resources) {
     std::vector<ResourceAccess> all;
@@ -172,8 +178,7 @@ void BasicMutex<Transport, Clock>::lock_or_throw(Mode mode) {
     constexpr std::chrono::milliseconds patience = std::chrono::seconds{1};
     check();
     if (mode == Mode::write && occupancy_->is_written_by_this_thread()) {
-        throw Error{
-            Failure{errc::invalid_argument, "this thread already holds the mutex, which is not recursive"}};
+        throw Error{detail::held_already(resources_, "the mutex, which is not recursive")};
     }
     const bool is_bounded = how_.wait.count() != 0 && how_.wait != endless;
     std::optional<SteadyTime> end;
@@ -196,10 +201,10 @@ Result<void> BasicMutex<Transport, Clock>::enter(Mode mode, LockOptions& how,
     const bool reads = mode == Mode::read;
     const std::thread::id thread = std::this_thread::get_id();
     if (const auto guard = occupancy_->guard(); readers_.contains(thread)) {
-        return Failure{errc::invalid_argument, "this thread already holds the SharedMutex as a reader"};
+        return detail::held_already(resources_, "the SharedMutex as a reader");
     }
     if (reads && occupancy_->is_written_by_this_thread()) {
-        return Failure{errc::invalid_argument, "this thread already holds the SharedMutex as the writer"};
+        return detail::held_already(resources_, "the SharedMutex as the writer");
     }
     const Resources& wanted = reads ? *to_read_ : resources_;
     detail::MutexHolders* const holders = occupancy_->holders();

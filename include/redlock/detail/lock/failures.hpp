@@ -82,9 +82,9 @@ namespace redlock { inline namespace v0_6 { namespace detail {
         if (!quarantine || quarantine->left.count() <= 0) continue;
         if (quarantine->began_late) {
             return "an idle client counts a quarantine from its next call: set LockOptions::wait above the "
-                   "quarantine, or call nodes() every few seconds; durable nodes need no quarantine";
+                   "quarantine, or call nodes() every few seconds";
         }
-        advice = "try again later, or set LockOptions::wait above the quarantine";
+        advice = "a call outlasts the quarantine only if its LockOptions::wait is longer";
     }
     return advice;
 }

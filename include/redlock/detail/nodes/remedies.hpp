@@ -151,7 +151,7 @@ inline constexpr std::string_view silent_end_remedy =
                           "correct the master's name, and the hosts and ports of the sentinels, in the URI");
     }
     constexpr std::array server_remedies{
-        Remedy{"NOAUTH", "the user and the password in the URI, or Options::credentials"},
+        Remedy{"NOAUTH", "give the user and the password in the URI, or Options::credentials"},
         Remedy{
             "WRONGPASS",
             "correct the user and the password in the URI, or what Options::credentials returns; or create "
@@ -288,7 +288,7 @@ inline constexpr std::string_view slot_moving_remedy =
         return joined({"if the master is down or hangs, wait for the failover; otherwise ",
                        address_remedy(fault.text)});
     if (fault.vote == Vote::timeout) {
-        return "check whether the server is stopped, waits for its disk or runs slow commands (SLOWLOG GET), "
+        return "check whether the server is frozen, waits for its disk or runs slow commands (SLOWLOG GET), "
                "or the network drops packets";
     }
     if (is_cluster) return "wait for the failover, or start the master";

@@ -68,7 +68,9 @@ class Waiting {
         if (LeasePtr lease = queues_.leave(waiter, result ? *result : nullptr)) co_return lease;
         Failure failure = std::move(result).error();
         failure.add_details(wait.entry.refusals());
-        if (failure == errc::contended && !owners.empty()) failure.set_advice("last seen held by " + owners);
+        if (failure == errc::contended && !owners.empty())
+            failure.set_advice(
+                joined({"last seen held by ", owners, waiter.spec->permits > 3 ? " (permits 0 to 2)" : ""}));
         co_return failure;
     }
 
