@@ -5,8 +5,10 @@
 
 #include <stop_token>
 #include <string>
+#include <vector>
 
 #include "integration/waiting_parts.hpp"
+#include "support/delay_proxy.hpp"
 
 namespace redlock::test {
 namespace {
@@ -19,7 +21,10 @@ class HolderInMessage : public testing::Test {
     Lock held_by(const std::string& owner, const Resources& resources) const {
         Options options = patient();
         options.owner = owner;
-        return connect_to(cluster, options).lock(resources, for_long).value();
+        Lock lock = connect_to(cluster, options).lock(resources, for_long).value();
+        EXPECT_TRUE(
+            eventually(patience, [&] { return votes_of(lock.nodes()) == std::vector(3, Vote::granted); }));
+        return lock;
     }
 
     std::string message_for(const Resources& resources) {
@@ -61,6 +66,14 @@ TEST_F(HolderInMessage, is_named_to_a_call_that_never_reaches_the_front) {
     EXPECT_TRUE(are_queued(cluster, "name", 1));
     EXPECT_TRUE(names("name", "writer:1"));
     stop.request_stop();
+}
+
+TEST_F(HolderInMessage, is_named_if_the_node_that_completes_its_quorum_answers_last) {
+    const Lock held = held_by("writer:1", "name");
+    cluster[0].query({"SET", "name", "a leftover"});
+    const DelayProxy far{{cluster[2].uri()}, 5ms};
+    waiter = Redlock{{cluster[0].uri(), cluster[1].uri(), far.uris()[0]}, patient()};
+    EXPECT_TRUE(names("name", "writer:1"));
 }
 
 TEST_F(HolderInMessage, stays_text_and_is_neither_a_foreign_value_nor_a_minority) {

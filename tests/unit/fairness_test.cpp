@@ -144,14 +144,12 @@ TEST(Fairness, R74_a_waiter_yields_for_half_of_its_time_at_most) {
     for (const auto& row : rows) {
         SCOPED_TRACE(&row - rows);
         Fairness fairness;
-        fairness.set_overloaded(row.is_overloaded);
         fairness.on_reply(reply(Rivals{400ms, 1}), now_us);
         const HeadStart given = fairness.head_starts().at(0);
         const TimeBudget budget{at(row.began), row.wait, 0ms};
-        EXPECT_EQ(fairness.end_for(given, budget), at(row.ends));
+        EXPECT_EQ(Fairness::end_for(given, budget, row.is_overloaded), at(row.ends));
         for (const Ms now : {row.ends - 1ms, row.ends}) {
-            EXPECT_EQ(fairness.binds(given, budget, false, at(now)), now < row.ends);
-            fairness.drop_ended(budget, at(now));
+            fairness.drop_ended(budget, row.is_overloaded, at(now));
             EXPECT_EQ(fairness.head_starts().empty(), now == row.ends);
         }
     }
@@ -162,11 +160,10 @@ TEST(Fairness, R74_a_reader_does_not_yield_to_readers) {
         std::optional<Rivals> rivals;
         bool binds_reader = false;
     } rows[] = {{std::nullopt, true}, {Rivals{1s, 1, false}, true}, {Rivals{1s, 1, true}, false}};
-    const TimeBudget budget{at(0ms), 1h, 0ms};
     for (const auto& row : rows) {
         const HeadStart given{0, {}, at(0ms), at(1s), row.rivals};
-        EXPECT_EQ(Fairness{}.binds(given, budget, true, at(0ms)), row.binds_reader) << &row - rows;
-        EXPECT_TRUE(Fairness{}.binds(given, budget, false, at(0ms))) << &row - rows;
+        EXPECT_EQ(Fairness::concerns(given, true), row.binds_reader) << &row - rows;
+        EXPECT_TRUE(Fairness::concerns(given, false)) << &row - rows;
     }
 }
 

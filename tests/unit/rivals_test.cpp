@@ -171,6 +171,32 @@ TEST_F(Rivals, R74_have_not_had_their_turn_if_another_resource_changes_hands) {
     EXPECT_TRUE(is_head_start_of(asked, await_next()));
 }
 
+TEST_F(Rivals, R74_keep_their_head_start_if_a_call_for_another_list_is_in_a_hurry) {
+    for (std::size_t i = 0; i < 3; ++i) world.put(i, "a", "somebody", 1h);
+    unlock();
+    const auto released = world.clock.now();
+    const auto hurried = client.start_lock_all({"a", "name"}, {.wait = 5ms});
+    pass_until([&] { return hurried->is_done; });
+    start_next();
+    await_next();
+    EXPECT_GE(world.clock.now() - released, asked);
+}
+
+TEST_F(Rivals, R74_cost_a_short_wait_no_free_lock_if_calls_for_another_list_run_out) {
+    unlock();
+    start_next();
+    await_next();  // the queue learns how long an attempt takes
+    for (std::size_t i = 0; i < 3; ++i) world.put(i, "a", "somebody", 1h);
+    const auto first = client.start_lock_all({"a", "name"}, {.wait = 100ms});
+    const auto second = client.start_lock_all({"a", "name"}, {.wait = 1s});
+    const auto third = client.start_lock_all({"a", "name"}, {.wait = 1s});
+    pass_until([&] { return first->is_done; });
+    unlock();
+    start_next(2 * round_trip);
+    pass_until([&] { return next->is_done && second->is_done && third->is_done; });
+    EXPECT_TRUE(next->task.take());
+}
+
 TEST_F(Rivals, R74_go_first_whichever_local_waiter_is_next) {
     for (int i = 0; i < 20; ++i) EXPECT_TRUE(is_head_start_of(i > 0 ? asked : 0ms, change_holder())) << i;
 }

@@ -80,8 +80,8 @@ class MutexHolders final : public Counted {
         events_->post_misuse(MisuseEvent::Kind::unlocks_without_lock, [&] {
             return joined({"a thread called ", reads ? "unlock_shared()" : "unlock()", " on ",
                            in_quotes(mutex.names()), " without holding ", reads ? "a read" : "the write",
-                           " lock, so nothing was released; fix: unlock once, on the thread and in the "
-                           "mode in which you locked"});
+                           " lock, so nothing was released; fix: ",
+                           "unlock once, on the thread and in the mode in which you locked"});
         });
     }
 

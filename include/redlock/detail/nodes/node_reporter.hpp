@@ -58,7 +58,7 @@ class NodeReporter {
         queue_.post_misuse(MisuseEvent::Kind::ttl_above_quarantine, [&] {
             return joined({"a ttl of ", ttl.count(), " ms is longer than the quarantine of ",
                            quarantine.count(), " ms, so ", context_.transport().endpoint(index_),
-                           " may grant a held lock after a restart or failover; fix: raise "
+                           " may grant a held lock after a restart or failover; fix: raise ",
                            "Options::restart_quarantine to the longest ttl in all clients"});
         });
         return true;

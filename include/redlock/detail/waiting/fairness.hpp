@@ -106,30 +106,26 @@ class Fairness {
     }
 
     /// Drops the head starts that have ended for the waiter with this budget, so that they delay no other.
-    void drop_ended(const TimeBudget& budget, TimePoint now) noexcept {
-        drop_if(open_,
-                [&](const auto& each) { return each.rivals && has_passed(end_for(each, budget), now); });
+    void drop_ended(const TimeBudget& budget, bool is_overloaded, TimePoint now) noexcept {
+        drop_if(open_, [&](const auto& each) {
+            return each.rivals && has_passed(end_for(each, budget, is_overloaded), now);
+        });
     }
 
-    /// Overload lasts from a wait that runs out until the next grant, and only while several calls wait.
-    void set_overloaded(bool is_overloaded) noexcept { is_overloaded_ = is_overloaded; }
-
-    [[nodiscard]] bool is_overloaded() const noexcept { return is_overloaded_; }
     [[nodiscard]] bool has_rivals() const noexcept { return quiet_replies_ == 0; }
     [[nodiscard]] const HeadStarts& head_starts() const noexcept { return open_; }
 
-    /// Returns true if the waiter must respect this head start. A reader need not yield to other readers.
-    [[nodiscard]] bool binds(const HeadStart& given, const TimeBudget& budget, bool reads,
-                             TimePoint now) const noexcept {
-        return !(reads && given.rivals && given.rivals->only_read) &&
-               !has_passed(end_for(given, budget), now);
+    /// A reader need not yield to other readers.
+    [[nodiscard]] static bool concerns(const HeadStart& given, bool reads) noexcept {
+        return !(reads && given.rivals && given.rivals->only_read);
     }
 
     /// Returns when the head start ends for a waiter, which yields for at most half of its remaining time.
     /// Under overload the first waiter never has time left, so it yields for up to half of its whole wait,
     /// and fails in place of a later waiter.
-    [[nodiscard]] TimePoint end_for(const HeadStart& given, const TimeBudget& budget) const noexcept {
-        if (is_overloaded_) return first_of(given.ends, given.began + budget.wait / 2);
+    [[nodiscard]] static TimePoint end_for(const HeadStart& given, const TimeBudget& budget,
+                                           bool is_overloaded) noexcept {
+        if (is_overloaded) return first_of(given.ends, given.began + budget.wait / 2);
         const TimePoint from = last_of(given.began, budget.began);
         return first_of(given.ends, from + time_until(budget.last_start(), from) / 2);
     }
@@ -147,7 +143,6 @@ class Fairness {
     HeadStarts open_;
     std::size_t quiet_replies_ = tuning::streak_max;  ///< the replies since the last sign of a rival
     bool has_served_old_rival_ = false;               ///< one of version 0.2 to 0.4, in this streak
-    bool is_overloaded_ = false;
 };
 
 /// A *streak* is a lease that was passed on, or a number of releases that local waiters followed. After it,

@@ -69,8 +69,8 @@ struct LocalQueue {
         (lease->spec->awaited().is_exclusive() ? held : shared) = lease;
         passes = 0;
         is_open = true;
-        taken_until.reset();
         owners.clear();
+        taken_until.reset();
         outage.on_answer();
     }
 

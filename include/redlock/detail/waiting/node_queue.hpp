@@ -60,6 +60,7 @@ class QueueEntry {
     std::vector<std::size_t> notified_by_;
     std::optional<std::size_t> permit_;
     std::vector<std::string> refusals_;
+    Ref<const RoundSummary> answers_;    ///< to the last enlist
     std::optional<QueueReport> report_;  ///< the last report of a holder; a notice clears it
     unsigned quick_attempts_ = 0;        ///< attempts without a delay since it last met a holder
     unsigned misses_ = 0;                ///< counts the notices that it may have come too late for
@@ -102,7 +103,9 @@ class NodeQueue {
         note_refusals(own, round->ballots);
         if (verdict != Verdict::success && round->tally.denied() <= engine_.size() - quorum())
             co_return Enlisted{Found::no_queue, planned};
-        queues_.note_owners(waiter, owners_of(round->ballots));
+        own.answers_ = round->summary;
+        if (std::string owners = owners_of(round->ballots); !owners.empty())
+            queues_.note_owners(waiter, std::move(owners));
         Enlisted result = verdict != Verdict::success ? on_free(own, planned)
                           : waiter.spec->permits == 0 ? on_queued(own, *round, given, planned)
                                                       : on_vacancies(own, *round, given, planned);
@@ -120,6 +123,9 @@ class NodeQueue {
         // An empty permit_ compares as less, so a notice that names no permit counts too.
         const bool has_missed = own.notices() >= quorum() && own.permit_ < spec.permits;
         own.permit_.reset();
+        // By now the slower nodes have answered the enlist too.
+        if (const auto answers = std::exchange(own.answers_, nullptr); answers && failed != nullptr)
+            queues_.note_owners(own.waiter_, owners_of(answers->ballots));
         if (failed != nullptr && spec.permits == 0) {
             if (failed->tally.denied() >= quorum()) own.quick_attempts_ = 0;
             // A writer behind readers stays in the queues, or new readers would get in (R47).

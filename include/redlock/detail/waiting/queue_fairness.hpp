@@ -25,8 +25,8 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 struct SharedFairness : Fairness {
     std::size_t queues = 0;
     std::size_t waiters = 0;
-    std::vector<Waiter*>
-        fronts;  ///< the waiters that have paused at the front of their queues, in that order
+    bool is_overloaded = false;           ///< see QueueFairness::set_overloaded()
+    std::vector<Waiter*> fronts;          ///< those that have paused at the front of a queue, in that order
     std::vector<Waiter*> awaiting_reply;  ///< the waiters that the reply to a release must wake
 };
 using FairnessByResource = std::map<std::string, SharedFairness>;
@@ -56,13 +56,15 @@ class QueueFairness {
     // ---- waiters -----------------------------------------------------------------------------------
 
     void on_joined() noexcept {
+        ++waiters_;
         for (const Part part : parts_) ++part->second.waiters;
     }
 
     void on_left(Waiter& waiter) noexcept {
+        if (--waiters_ <= 1) is_contended_ = false;
         for (const Part part : parts_) {
             REDLOCK_ASSERT(part->second.waiters > 0);
-            if (--part->second.waiters <= 1) part->second.set_overloaded(false);
+            if (--part->second.waiters <= 1) part->second.is_overloaded = false;
             part->second.drop_for(&waiter);
             drop_equal(part->second.fronts, &waiter);
             drop_equal(part->second.awaiting_reply, &waiter);
@@ -72,16 +74,24 @@ class QueueFairness {
     /// A waiter for several resources has probably found another of them held, so it needs its own head
     /// starts no longer. A waiter for one was overtaken, and keeps it.
     void on_denied(const Waiter& waiter) noexcept {
+        is_contended_ = true;
         if (parts_.size() == 1) return;
         for (const Part part : parts_) part->second.drop_for(&waiter);
     }
 
+    /// Overload lasts from a wait that runs out until the next grant, and only while several calls wait. That
+    /// wait may have lacked another resource, so other queues count as overloaded only once they meet a
+    /// holder.
     void set_overloaded(bool is_overloaded) noexcept {
-        for (const Part part : parts_) part->second.set_overloaded(is_overloaded);
+        is_contended_ = is_overloaded;
+        for (const Part part : parts_) part->second.is_overloaded = is_overloaded;
     }
 
+    /// A hurried call must not end a head start for the calls of other queues.
     void drop_ended(const Waiter& waiter, TimePoint now) noexcept {
-        for (const Part part : parts_) part->second.drop_ended(waiter.budget(), now);
+        for (const Part part : parts_) {
+            if (part->second.queues == 1) part->second.drop_ended(waiter.budget(), is_overloaded(part), now);
+        }
     }
 
     /// Returns the head starts that the waiter must respect, with `ends` adjusted to its budget. If one of
@@ -95,7 +105,7 @@ class QueueFairness {
             drop_equal(shared.awaiting_reply, &waiter);
             for (HeadStart each : shared.head_starts()) {
                 if (!binds(i, each, waiter, now)) continue;
-                each.ends = shared.end_for(each, waiter.budget());
+                each.ends = Fairness::end_for(each, waiter.budget(), is_overloaded(parts_[i]));
                 each.resource = i;
                 binding.push_back(each);
                 if (!each.rivals) shared.awaiting_reply.push_back(&waiter);
@@ -115,6 +125,7 @@ class QueueFairness {
 
     /// See Fairness::on_rival_served(). `resource` is an index into the queue's list.
     void on_rival_served(std::size_t resource, std::size_t permit, const Waiter* notified) noexcept {
+        is_contended_ = true;
         parts_[resource]->second.on_rival_served(permit, notified);
     }
 
@@ -166,7 +177,7 @@ class QueueFairness {
         return any_of(parts_, [](Part part) { return part->second.has_rivals(); });
     }
     [[nodiscard]] bool is_overloaded() const noexcept {
-        return any_of(parts_, [](Part part) { return part->second.is_overloaded(); });
+        return any_of(parts_, [this](Part part) { return is_overloaded(part); });
     }
     /// Returns all head starts, if the queue is for a pool.
     [[nodiscard]] const HeadStarts& of_pool() const noexcept { return parts_[0]->second.head_starts(); }
@@ -174,16 +185,23 @@ class QueueFairness {
    private:
     using Part = FairnessByResource::iterator;
 
+    [[nodiscard]] bool is_overloaded(Part part) const noexcept {
+        return is_contended_ && part->second.is_overloaded;
+    }
+
     [[nodiscard]] bool binds(std::size_t resource, const HeadStart& given, const Waiter& waiter,
                              TimePoint now) const noexcept {
         const LockSpec& spec = *waiter.spec;
         if (given.is_for(&waiter) || given.permit >= std::max<std::size_t>(spec.permits, 1)) return false;
         const bool reads = spec.has_readers() && spec.modes[resource] == '1';
-        return parts_[resource]->second.binds(given, waiter.budget(), reads, now);
+        return Fairness::concerns(given, reads) &&
+               !has_passed(Fairness::end_for(given, waiter.budget(), is_overloaded(parts_[resource])), now);
     }
 
     FairnessByResource* table_ = nullptr;
     std::vector<Part> parts_;  ///< in the order of the queue's list
+    std::size_t waiters_ = 0;
+    bool is_contended_ = false;  ///< a call of this queue has met a holder, or has run out of time
 };
 
 }}}  // namespace redlock::detail
