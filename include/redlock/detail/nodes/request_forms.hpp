@@ -4,6 +4,8 @@
 
 #include <chrono>
 #include <cstdint>
+#include <new>
+#include <string>
 #include <utility>
 
 #include "redlock/detail/base/time_point.hpp"
@@ -46,7 +48,7 @@ class RequestForms {
 
     template <class Send>
     [[nodiscard]] Sent write(const Command& command, bool by_text, const Send& send) const {
-        if (by_text) return send(command.with_script_text());
+        if (const std::string whole = by_text ? with_text(command) : ""; !whole.empty()) return send(whole);
         if (!native_release.replaces(command)) return send(command.bytes());
         return send(native_release.replacement_of(command).bytes());
     }
@@ -67,6 +69,13 @@ class RequestForms {
     }
 
    private:
+    /// Returns nothing if memory runs out. The SHA must do then, because a destructor cannot throw.
+    [[nodiscard]] static std::string with_text(const Command& command) try {
+        return command.with_script_text();
+    } catch (const std::bad_alloc&) {
+        return {};
+    }
+
     /// Adds the script to a set of bits. Returns false if it was there.
     [[nodiscard]] static bool add(std::uint32_t& scripts, const Script& script) noexcept {
         const std::uint32_t bit = 1U << script.index;
