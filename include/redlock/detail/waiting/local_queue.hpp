@@ -41,9 +41,10 @@ struct LocalQueue {
     bool is_open = true;                 ///< no attempt has failed since the last grant or local release
     /// Set when a local call queues. An unlock that finds no waiter clears it, and waits briefly for one.
     bool had_local_contention = false;
-    std::optional<TimePoint> taken_until;          ///< when the holder's lease ends, as the last denial said
-    std::string owners;                            ///< of the holders, as the last enlist said
-    std::optional<TimePoint> polled_until;         ///< a holder notified nobody, so waiters poll until then
+    std::optional<TimePoint> taken_until;   ///< when the holder's lease ends, as the last denial said
+    std::string owners;                     ///< of the holders, as the last enlist said
+    std::int64_t rank = 0;                  ///< how many waiters were ahead at the last enlist for a lock
+    std::optional<TimePoint> polled_until;  ///< a holder notified nobody, so waiters poll until then
     std::chrono::nanoseconds attempt_estimate{0};  ///< a cautious estimate, from the recent attempts
 
     void add(Waiter& waiter) noexcept {

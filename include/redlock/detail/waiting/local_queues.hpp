@@ -232,9 +232,11 @@ class LocalQueues {
         table_.remember(*waiter.queue_, until);
     }
 
-    void note_owners(const Waiter& waiter, std::string owners) {
+    /// Records what the waiter has learned from the nodes, unless it was passed a lease meanwhile.
+    template <class T>
+    void note(const Waiter& waiter, T LocalQueue::*fact, T value) {
         const Lock lock{mutex_};
-        if (waiter.queue_ != nullptr) waiter.queue_->owners = std::move(owners);
+        if (waiter.queue_ != nullptr) waiter.queue_->*fact = std::move(value);
     }
 
     void note_rival_served(const Waiter& waiter, std::size_t resource, std::size_t permit, bool is_notice) {

@@ -105,7 +105,7 @@ class NodeQueue {
             co_return Enlisted{Found::no_queue, planned};
         own.answers_ = round->summary;
         if (std::string owners = owners_of(round->ballots); !owners.empty())
-            queues_.note_owners(waiter, std::move(owners));
+            queues_.note(waiter, &LocalQueue::owners, std::move(owners));
         Enlisted result = verdict != Verdict::success ? on_free(own, planned)
                           : waiter.spec->permits == 0 ? on_queued(own, *round, given, planned)
                                                       : on_vacancies(own, *round, given, planned);
@@ -125,7 +125,7 @@ class NodeQueue {
         own.permit_.reset();
         // By now the slower nodes have answered the enlist too.
         if (const auto answers = std::exchange(own.answers_, nullptr); answers && failed != nullptr)
-            queues_.note_owners(own.waiter_, owners_of(answers->ballots));
+            queues_.note(own.waiter_, &LocalQueue::owners, owners_of(answers->ballots));
         if (failed != nullptr && spec.permits == 0) {
             if (failed->tally.denied() >= quorum()) own.quick_attempts_ = 0;
             // A writer behind readers stays in the queues, or new readers would get in (R47).
@@ -268,6 +268,7 @@ class NodeQueue {
     [[nodiscard]] Enlisted on_queued(QueueEntry& own, const Round& round, const HeadStarts& given,
                                      TimePoint planned) {
         QueueReport report = queue_report_of(round.ballots, quorum(), longest_interval());
+        queues_.note(own.waiter_, &LocalQueue::rank, report.rank);
         own.quick_attempts_ = 0;
         if (!given.empty() && report.free_in.count() == 0) return {Found::head_start, first_end_of(given)};
         // If the holder changed without a notice, the waiters poll for a while.

@@ -164,7 +164,7 @@ class Waiting {
 
     /// Waits for the reply to the release, and then enlists. In between it leaves the rival time for an
     /// attempt, which an enlist would delay. Without fencing it enlists at once, because only a notice can
-    /// show a rival that came and went.
+    /// show a rival that came and went. Behind several waiters there is no such hurry.
     Task<Found> yield_to_rivals(Wait& wait, const HeadStarts& given) {
         const TimeBudget& budget = wait.waiter.budget();
         mark_as_waiting(wait);
@@ -176,8 +176,10 @@ class Waiting {
             const auto delay =
                 budget.attempt_estimate + std::min(budget.attempt_estimate, tuning::timer_lateness);
             if (!given.empty()) step.check_at = given.front().began + delay;
-            if (!wait.waiter.spec->is_fenced() || has_passed(step.check_at, engine_.now()) ||
-                has_passed(end, step.check_at))
+            const bool hurries =
+                !wait.waiter.spec->is_fenced() &&
+                queues_.read(wait.waiter, [](const LocalQueue& queue) { return queue.rank < 2; });
+            if (hurries || has_passed(step.check_at, engine_.now()) || has_passed(end, step.check_at))
                 step = co_await node_queue_.enlist(wait.entry, end);
         }
         if (step.found == Found::no_queue) co_await queues_.pause(wait.waiter, step.check_at);
