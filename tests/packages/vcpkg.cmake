@@ -68,14 +68,14 @@ function(vcpkg_cmake_install)
   endforeach()
 endfunction()
 
-# The real function moves the CMake files of both builds to share/<package>, as one package.
+# The real function moves the CMake files of both builds to share/<package>, beside what is there.
 function(vcpkg_cmake_config_fixup)
   cmake_parse_arguments(arg "" "PACKAGE_NAME;CONFIG_PATH" "" ${ARGN})
   if(NOT EXISTS "${CURRENT_PACKAGES_DIR}/${arg_CONFIG_PATH}/redlock-config.cmake")
     message(FATAL_ERROR "there is no CMake package in ${arg_CONFIG_PATH}")
   endif()
-  file(MAKE_DIRECTORY "${CURRENT_PACKAGES_DIR}/share")
-  file(RENAME "${CURRENT_PACKAGES_DIR}/${arg_CONFIG_PATH}" "${CURRENT_PACKAGES_DIR}/share/${arg_PACKAGE_NAME}")
+  file(COPY "${CURRENT_PACKAGES_DIR}/${arg_CONFIG_PATH}/"
+       DESTINATION "${CURRENT_PACKAGES_DIR}/share/${arg_PACKAGE_NAME}")
   file(REMOVE_RECURSE "${CURRENT_PACKAGES_DIR}/lib/cmake" "${CURRENT_PACKAGES_DIR}/debug/lib/cmake")
   # Like the real function, adjust the files: their path to the prefix is now shorter.
   file(GLOB files "${CURRENT_PACKAGES_DIR}/share/${arg_PACKAGE_NAME}/*.cmake")
@@ -117,7 +117,8 @@ foreach(unwanted IN ITEMS debug/include debug/share lib/cmake)
     message(FATAL_ERROR "${unwanted} must not be there")
   endif()
 endforeach()
-foreach(wanted IN ITEMS share/${PORT}/copyright share/${PORT}/usage include/redlock lib/pkgconfig/redlock.pc)
+foreach(wanted IN ITEMS share/${PORT}/copyright share/${PORT}/usage share/${PORT}/rules.yml
+                        share/${PORT}/dashboard.json include/redlock lib/pkgconfig/redlock.pc)
   if(NOT EXISTS "${CURRENT_PACKAGES_DIR}/${wanted}")
     message(FATAL_ERROR "${wanted} is missing")
   endif()
