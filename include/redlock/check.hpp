@@ -158,8 +158,7 @@ struct CheckReport {
 
 namespace detail {
 
-/// Describes the first of `findings` for each code, on one line: "unreachable: redis://a: Connection
-/// refused".
+/// Describes the first of `findings` for each code, on one line.
 [[nodiscard]] std::string causes_among(const std::vector<Finding>& findings, const CheckReport& report);
 
 }  // namespace detail

@@ -50,9 +50,10 @@ HandDriven::StartedPtr<Result<HandDriven::LeasePtr>> HandDriven::start_lock(cons
 }
 
 HandDriven::StartedPtr<Result<HandDriven::LeasePtr>> HandDriven::start_lock_all(
-    const std::vector<std::string>& names, const LockOptions& how) {
+    const std::vector<std::string>& names, const LockOptions& how, std::size_t permits) {
     auto spec = detail::make_ref<detail::LockSpec>();
     spec->resources = names;
+    spec->permits = permits;
     if (engine_.options().fencing) spec->fence_suffix = "redlock-fence";
     if (engine_.options().notify) spec->queue_suffix = "redlock-queue";
     return start(locker_.acquire(spec, how, nullptr));

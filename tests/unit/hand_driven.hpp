@@ -3,6 +3,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <memory>
 #include <optional>
 #include <string>
@@ -42,7 +43,8 @@ class HandDriven final {
 
     [[nodiscard]] StartedPtr<Result<LeasePtr>> start_lock(const std::string& name, const LockOptions& how);
     [[nodiscard]] StartedPtr<Result<LeasePtr>> start_lock_all(const std::vector<std::string>& names,
-                                                              const LockOptions& how);
+                                                              const LockOptions& how,
+                                                              std::size_t permits = 0);
     [[nodiscard]] LeasePtr lock(const std::string& name, const LockOptions& how);
     [[nodiscard]] StartedPtr<Result<void>> start_extend(const LeasePtr& lease, std::chrono::milliseconds ttl);
     [[nodiscard]] StartedPtr<Result<void>> start_unlock(const LeasePtr& lease, detail::Call* call = nullptr);

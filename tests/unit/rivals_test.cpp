@@ -318,6 +318,56 @@ TEST_F(Rivals, R74_are_asked_for_twice_the_head_start_after_each_of_two_missed_n
     await_next();
 }
 
+// Without the pause, two busy processes could overtake the waiter in the same way for ever.
+TEST_F(Rivals, R74_that_win_three_times_make_the_waiter_rejoin_at_a_random_time) {
+    has_rival = false;
+    world.jitter = 255;
+    unlock();
+    rival_locks();
+    start_next();
+    await_enlist();
+    for (const int round_trips : {1, 1, 3, 3}) {
+        const std::string notice = last_number() + " name";
+        world.forget_handed();
+        for (std::size_t i = 0; i < 3; ++i) client.notify(i, notice);
+        await_enlist();
+        const auto time = world.handed_to(0, "enlist").at(0).at - world.handed_to(0, "acquire").at(0).at;
+        EXPECT_EQ(time / round_trip, round_trips);
+    }
+    rival_unlocks();
+    await_next();
+}
+
+// A holder with a bare quorum looks like a split vote, which uses up the waiter's quick attempts. Then its
+// release reaches the nodes just after the attempt that the notice has caused.
+TEST(Waiting, R8_a_notified_waiter_takes_a_vacant_permit_without_a_retry_delay) {
+    World world{3};
+    world.hears = true;
+    world.jitter = 255;
+    Options options = with_rivals();
+    options.retry = {.base = 1s, .cap = 1s};
+    HandDriven client{world, options};
+    const std::string permit = detail::permit_name("pool", 0);
+    for (std::size_t i = 0; i < 3; ++i) world[i]->round_trip = 2ms;
+    for (std::size_t i = 1; i < 3; ++i) world.put(i, permit, "rival", 1h);
+    const auto call = client.start_lock_all({"pool"}, {.wait = 4s}, 1);
+    client.pass(200ms);
+    const auto enlists = world.handed_to(0, "vacancies");
+    EXPECT_GT(enlists.size(), detail::tuning::quick_attempts_max);
+    const std::string waiter = enlists.at(enlists.size() - 1).token();
+    for (std::size_t i = 0; i < 3; ++i) {
+        world[i]->says = [&, i](const Request& request) -> std::optional<ModelReply> {
+            if (kind_of(request) == "vacancies") world.erase(i, permit);
+            return std::nullopt;
+        };
+        client.notify(i, waiter.substr(waiter.find(' ') + 1) + " " + permit);
+    }
+    client.pass(30ms);
+    EXPECT_TRUE(call->is_done);
+    client.pass(4s);
+    EXPECT_TRUE(call->task.take());
+}
+
 class RivalsAndPollers : public Rivals {
    public:
     RivalsAndPollers() : Rivals{with_rivals(0ms, 0.2)} {}
@@ -353,6 +403,20 @@ TEST_F(RivalsWithoutFencing, R74_find_this_waiter_in_the_queue_however_brief_the
     pass_until([&] { return !world.handed_to(0, "enlist").empty(); });
     EXPECT_LT(world.clock.now() - answered, round_trip);
     await_next();
+}
+
+TEST_F(RivalsWithoutFencing, R74_get_time_for_their_attempt_if_several_waiters_were_ahead) {
+    const auto time_to_enlist = [&](std::int64_t waiters) {
+        ahead = waiters;
+        unlock();
+        const auto answered = world.clock.now();
+        start_next();
+        await_next();
+        return world.handed_to(0, "enlist").at(0).at - answered;
+    };
+    time_to_enlist(2);
+    EXPECT_GE(time_to_enlist(1), round_trip);
+    EXPECT_LT(time_to_enlist(1), round_trip);
 }
 
 TEST_F(RivalsWithoutFencing, R74_are_asked_for_time_to_wake_only_after_a_missed_notice) {

@@ -38,6 +38,7 @@ std::string kind_of(const Request& request) {
         {&detail::release_script, "release"},
         {&detail::enlist_script, "enlist"},
         {&detail::delist_script, "delist"},
+        {&detail::vacancies_script, "vacancies"},
         {&detail::watch_script, "watch"},
         {&detail::peek_script, "peek"},
     };

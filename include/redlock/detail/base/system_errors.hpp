@@ -29,8 +29,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return joined({std::generic_category().message(error), limit_behind(error)});
 }
 
-/// Returns what() as a part of another message. The text of a std::bad_alloc would be only the name of its
-/// type.
+/// Returns what() as a part of another message. A std::bad_alloc would give only the name of its type.
 [[nodiscard]] inline std::string_view words_for(const std::exception& error) noexcept {
     constexpr std::string_view prefix = "redlock: ";
     const std::string_view text = error.what();

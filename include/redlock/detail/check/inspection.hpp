@@ -77,8 +77,7 @@ inline void add_once(std::vector<std::string>& sorted, const std::string& owner)
     return ttls;
 }
 
-/// Returns the owners that may read on a quorum. The others have only what a failed attempt or a release
-/// left.
+/// Returns the owners that may read on a quorum. The others are leftovers of an attempt or a release.
 [[nodiscard]] inline std::vector<std::string> reader_owners_of(const std::vector<Inspection::Node>& nodes) {
     std::vector<std::string> owners;
     for (const Inspection::Node& candidate : nodes) {

@@ -206,8 +206,7 @@ inline constexpr std::string_view silent_end_remedy =
 
 inline constexpr std::string_view replica_remedy =
     "put its master in the URI, or use redis+sentinel:// if sentinels manage it; promote it only after it "
-    "has "
-    "been a replica for the longest ttl";
+    "has been a replica for the longest ttl";
 inline constexpr std::string_view sentinel_remedy =
     "use redis+sentinel:// with all sentinels and the master's name, or the host and port of a server";
 inline constexpr std::string_view cluster_mode_remedy =

@@ -54,8 +54,7 @@ inline constexpr std::int64_t pool_size_base = 5'000;
     return digest;
 }
 
-/// The waiters of other local queues, usually in other processes, that a release has notified for one
-/// resource.
+/// The waiters of other local queues, usually in other processes, that were notified for one resource.
 struct Rivals {
     std::chrono::milliseconds head_start{0};  ///< the longest one requested; versions 0.2 to 0.4 ask for 0
     std::int64_t since_us = 0;                ///< when the youngest began to wait

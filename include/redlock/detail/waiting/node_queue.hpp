@@ -62,7 +62,7 @@ class QueueEntry {
     std::vector<std::string> refusals_;
     Ref<const RoundSummary> answers_;    ///< to the last enlist
     std::optional<QueueReport> report_;  ///< the last report of a holder; a notice clears it
-    unsigned quick_attempts_ = 0;        ///< attempts without a delay since it last met a holder
+    unsigned quick_attempts_ = 0;        ///< attempts without a delay since its last holder or notice
     unsigned misses_ = 0;                ///< counts the notices that it may have come too late for
     std::chrono::nanoseconds interval_ = tuning::first_interval;  ///< between checks, if no notice comes
 };
@@ -95,6 +95,12 @@ class NodeQueue {
             if (has_passed(limit, engine_.now())) co_return Enlisted{Found::no_queue, planned};
             const auto pause = GrowingDelay{tuning::timer_lateness}.after(pauses);
             const Verdict verdict = co_await queues_.pause(waiter, first_of(limit, engine_.now() + pause));
+            if (verdict != Verdict::timed_out) co_return Enlisted{Found::no_queue, engine_.now()};
+        }
+        if (may_be_in_step(own)) {
+            const TimePoint end =
+                first_of(engine_.now() + random_rounds(waiter), waiter.budget().last_start());
+            const Verdict verdict = co_await queues_.pause(waiter, end);
             if (verdict != Verdict::timed_out) co_return Enlisted{Found::no_queue, engine_.now()};
         }
         const HeadStarts given = queues_.head_starts_for(waiter);
@@ -158,8 +164,7 @@ class NodeQueue {
         if (enlisted == enlisted_.end()) return;  // the waiter has left the queue
         QueueEntry& own = *enlisted->second;
         const Waiter& waiter = own.waiter_;
-        // A writer behind readers stays enlisted, even if another call takes the front while it runs
-        // `decide`.
+        // A writer behind readers stays enlisted, even if another call takes the front during `decide`.
         REDLOCK_MARK("notice_for_waiter_in_line", waiter.state() == WaiterState::in_line);
         if (waiter.state() == WaiterState::in_line) return delist(own);
         if (waiter.spec->permits != 0) own.permit_ = permit_in_notice(payload);
@@ -172,6 +177,7 @@ class NodeQueue {
             queues_.note_rival_served(waiter, *resource, own.permit_.value_or(0), /*is_notice=*/true);
         if (!is_new) return;
         own.report_.reset();
+        own.quick_attempts_ = 0;
         if (own.notices() == 1 && reporter_) reporter_->on_notified(waiter.spec);
         const SuspendedPtr suspended = waiter.wakeup().suspended;
         if (!suspended || suspended->decided) return;
@@ -220,6 +226,13 @@ class NodeQueue {
     /// Returns the longest time between two checks by a waiter that expects a notice.
     [[nodiscard]] std::chrono::milliseconds longest_interval() const {
         return std::max(tuning::long_interval, tuning::polls_per_check * engine_.options().retry.cap);
+    }
+
+    /// A waiter that keeps coming too late may always rejoin behind the same one of two busy processes, and
+    /// always lose to a timer of the other. A random pause ends that.
+    [[nodiscard]] static bool may_be_in_step(const QueueEntry& own) noexcept {
+        return own.number_ == 0 && own.misses_ > tuning::misses_max &&
+               own.waiter_.spec->resources.size() == 1;
     }
 
     /// Builds the round that queues the waiter. The waiter gets a new number each time it rejoins, so that a

@@ -80,8 +80,7 @@ class QueueFairness {
     }
 
     /// Overload lasts from a wait that runs out until the next grant, and only while several calls wait. That
-    /// wait may have lacked another resource, so other queues count as overloaded only once they meet a
-    /// holder.
+    /// wait may have lacked another resource, so another queue is overloaded only once it meets a holder.
     void set_overloaded(bool is_overloaded) noexcept {
         is_contended_ = is_overloaded;
         for (const Part part : parts_) part->second.is_overloaded = is_overloaded;
@@ -156,8 +155,7 @@ class QueueFairness {
     }
 
     /// Wakes the waiters of any queue that have waited for this reply. A rival in another process may be
-    /// frozen, and then notifies nobody. So it also wakes the first waiter that `must_yield` to each such
-    /// rival.
+    /// frozen, and then notifies nobody. So it also wakes the first waiter that `must_yield` to such a rival.
     template <class Wake, class MustYield>
     void wake_after_reply(const RivalsByResource& rivals, const Wake& wake, const MustYield& must_yield) {
         for (std::size_t i = 0; i < parts_.size(); ++i) {
