@@ -334,6 +334,13 @@ TEST_F(Rivals, R74_that_win_three_times_make_the_waiter_rejoin_at_a_random_time)
         const auto time = world.handed_to(0, "enlist").at(0).at - world.handed_to(0, "acquire").at(0).at;
         EXPECT_EQ(time / round_trip, round_trips);
     }
+    notify();
+    client.pass(4ms);
+    world.clock.advance(40ms);
+    world.forget_handed();
+    client.pass(3 * round_trip);
+    EXPECT_EQ(world.handed_to(0, "enlist").size(), 1U) << "a stalled attempt must not prolong the pause";
+    await_enlist();
     rival_unlocks();
     await_next();
 }

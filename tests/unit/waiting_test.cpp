@@ -122,6 +122,25 @@ TEST(Waiting, R8_a_lock_that_seems_free_but_cannot_be_acquired_follows_the_retry
     EXPECT_GT(lock.error().attempts(), 8U);
 }
 
+// One node has a leftover key, and one is full. In the queues, waiters would take each other's brief keys on
+// the third for holders, and wake each other without end.
+TEST(Waiting, R8_a_waiter_that_lacks_the_vote_of_a_full_node_soon_leaves_the_queues) {
+    Options options = with_calls();
+    options.retry = {.base = 10ms, .cap = 10ms};
+    World world{3};
+    world.hears = true;
+    auto locks = connected_to(world, options);
+    world.put(1, "name", "leftover", 1h);  // node 0 is the arbiter
+    world[2]->says = [](const Request& request) -> Answer {
+        if (kind_of(request) == "acquire") return ModelReply::error("OOM command not allowed");
+        return std::nullopt;
+    };
+    const auto lock = locks.lock("name", {.ttl = 10s, .wait = 1s});
+    ASSERT_FALSE(lock);
+    EXPECT_GT(lock.error().attempts(), 50U);
+    EXPECT_EQ(world.handed_to(0, "enlist").size(), detail::tuning::quick_attempts_max);
+}
+
 // Each attempt meets a holder that has left when the waiter enlists. Found by the simulator.
 TEST(Waiting, R8_a_waiter_that_loses_to_quick_holders_does_not_back_off) {
     Options options = with_calls();

@@ -98,8 +98,8 @@ class NodeQueue {
             if (verdict != Verdict::timed_out) co_return Enlisted{Found::no_queue, engine_.now()};
         }
         if (may_be_in_step(own)) {
-            const TimePoint end =
-                first_of(engine_.now() + random_rounds(waiter), waiter.budget().last_start());
+            const auto pause = up_to_twice(engine_.deadlines().round_trip());
+            const TimePoint end = first_of(engine_.now() + pause, waiter.budget().last_start());
             const Verdict verdict = co_await queues_.pause(waiter, end);
             if (verdict != Verdict::timed_out) co_return Enlisted{Found::no_queue, engine_.now()};
         }
@@ -206,10 +206,9 @@ class NodeQueue {
         own.interval_ = tuning::timer_lateness + engine_.options().retry.base / 2;
     }
 
-    /// Returns a random time of up to two attempts.
-    [[nodiscard]] std::chrono::nanoseconds random_rounds(const Waiter& waiter) const {
-        const auto time = 2 * engine_.context().random_fraction() * waiter.budget().attempt_estimate;
-        return std::chrono::ceil<std::chrono::nanoseconds>(time);
+    /// Returns a random time.
+    [[nodiscard]] std::chrono::nanoseconds up_to_twice(std::chrono::nanoseconds time) const {
+        return std::chrono::ceil<std::chrono::nanoseconds>(2 * engine_.context().random_fraction() * time);
     }
 
     /// Closes subscriptions that nobody has needed for a while.
@@ -310,7 +309,7 @@ class NodeQueue {
         if (found.are_doubtful && own.quick_attempts_ <= tuning::quick_attempts_max &&
             !engine_.options().retry.decide) {
             REDLOCK_MARK("waiter_finds_split_permit", true);
-            check_at = first_of(check_at, engine_.now() + random_rounds(own.waiter_));
+            check_at = first_of(check_at, engine_.now() + up_to_twice(own.waiter_.budget().attempt_estimate));
         }
         return given.empty() ? Enlisted{Found::holder, check_at}
                              : Enlisted{Found::head_start, first_of(check_at, first_end_of(given))};

@@ -342,14 +342,26 @@ class Waiting {
             if (step || !waiter.is_at_front()) co_return step;
             queues_.set_idle(waiter);
             Enlisted enlisted{Found::no_queue, planned};
-            if (failure == errc::contended) enlisted = co_await node_queue_.enlist(wait.entry, planned);
+            if (may_queue_help(failure, made)) enlisted = co_await node_queue_.enlist(wait.entry, planned);
             // Pause at random, or the waiter could stay in step with a busy holder: each attempt would find
             // the resource held, and each enlist would find it free.
             if (enlisted.found == Found::free && made > tuning::misses_max)
-                enlisted.check_at = first_of(planned, enlisted.check_at + node_queue_.random_rounds(waiter));
+                enlisted.check_at =
+                    first_of(planned, enlisted.check_at + node_queue_.up_to_twice(budget.attempt_estimate));
             co_await pause(wait, *first_of(enlisted.check_at, wait.failures.unreachable_at()));
         } while (queues_.return_to_line(waiter));
         co_return std::nullopt;
+    }
+
+    /// A node that is full or in quarantine reports the resources as free. If attempts fail for lack of its
+    /// vote, queued waiters take each other's keys for holders, and wake each other without end.
+    [[nodiscard]] bool may_queue_help(const Failure& failure, std::uint32_t attempts) const {
+        if (failure != errc::contended) return false;
+        const auto seems_free = [](const NodeReport& node) {
+            return node.vote == Vote::granted || node.vote == Vote::refused || node.vote == Vote::quarantined;
+        };
+        return attempts <= tuning::quick_attempts_max ||
+               count_if(failure.nodes(), seems_free) < quorum_of(engine_.size());
     }
 
     /// Notices, a local release or a stop request end the pause early.
