@@ -263,9 +263,11 @@ template <class Transport, class Clock>
 void BasicMutex<Transport, Clock>::unlock() noexcept {
     // Leave first and release afterwards, so that the next thread can enter as soon as it has the lock.
     const auto lock = std::exchange(lock_, std::nullopt);
-    if (detail::MutexHolders* const holders = occupancy_->holders())
+    if (detail::MutexHolders* const holders = occupancy_->holders()) {
+        if (lock && !occupancy_->is_written_by_this_thread()) holders->on_foreign_unlock(resources_);
         lock ? holders->remove(resources_) : holders->on_stray_unlock(resources_, /*reads=*/false);
-    occupancy_->leave();
+    }
+    if (lock) occupancy_->leave();
 }
 
 template <class Transport, class Clock>

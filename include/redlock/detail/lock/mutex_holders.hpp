@@ -85,6 +85,17 @@ class MutexHolders final : public Counted {
         });
     }
 
+    /// Reports it only once, because a program that hands its guards to other threads does it all the time.
+    void on_foreign_unlock(const Resources& mutex) noexcept {
+        const std::lock_guard lock{mutex_};
+        if (std::exchange(has_seen_foreign_unlock_, true)) return;
+        events_->post_misuse(MisuseEvent::Kind::unlocks_without_lock, [&] {
+            return joined({"a thread has released ", in_quotes(mutex.names()),
+                           ", which another thread had locked; fix: unlock a Mutex on the thread that ",
+                           "locked it, or use a Lock, which may change threads"});
+        });
+    }
+
    private:
     struct Hold {
         const Resources* mutex = nullptr;
@@ -119,6 +130,7 @@ class MutexHolders final : public Counted {
     const Ref<EventQueue> events_;
     std::mutex mutex_;
     std::multimap<std::string_view, Hold> holds_;  ///< by name
+    bool has_seen_foreign_unlock_ = false;
 };
 
 }}}  // namespace redlock::detail
