@@ -42,6 +42,7 @@ limits_the_error_of_the_clock() {
     expect 0 '' "${flags[@]}" -v run a -- true
     [[ $(warnings) == 1 ]] || fail "run -v warns $(warnings) times"
     expect 1 'raise --fence-ttl in all clients' "${flags[@]}" check
+    sed -i 1d "$directory/out" # the first line repeats the cause
     [[ $(warnings) == 1 ]] || fail "check warns $(warnings) times"
 }
 

@@ -20,7 +20,7 @@ verdict() {
     [[ $(head -n 1 "$directory/out") =~ ^$line$ ]] || fail "the first line is not '$line': $(cat "$directory/out")"
 }
 
-verdict 1 'WARNING: 3 of 3 nodes can vote; found not_durable'
+verdict 1 'WARNING: 3 of 3 nodes can vote; found not_durable: all 3 nodes: appendonly is no.*'
 said '^warning not_durable: all 3 nodes: appendonly is no'
 [[ $(grep -c -e '^warning' -e '^  set:' "$directory/out") -eq 2 ]] || fail "it repeats itself: $(cat "$directory/out")"
 expect 1 '"fit":false' check --json orders/42
@@ -36,13 +36,13 @@ as_user verdict 2 'CRITICAL: 0 of 3 nodes can vote, but a lock needs 2; login_re
 expect_json 1 "(j['has_quorum'], j['voters'], j['quorum']) == (True, 3, 3)" --nodes "$REDLOCK_NODES,$two_dead" check --json
 expect_json 2 "(j['has_quorum'], j['voters'], j['quorum']) == (False, 1, 2)" --nodes "$no_quorum" check --json
 on 1 config set maxmemory 100mb maxmemory-policy allkeys-lru
-verdict 2 'CRITICAL: 3 of 3 nodes can vote; found evicts'
+verdict 2 'CRITICAL: 3 of 3 nodes can vote; found evicts: .*node1.sock: .*allkeys-lru.*'
 on 1 config set maxmemory 0 min-replicas-to-write 1
 verdict 1 'WARNING: 2 of 3 nodes can vote; writes_refused: .*node1.sock: .+'
 everywhere acl setuser locks on '>secret' '~orders/*' '~{orders/*' '&*' +@all
 as_user verdict 1 'WARNING: 2 of 3 nodes can vote; writes_refused: .+; give a NAME to test writes'
 on 1 config set min-replicas-to-write 0 maxmemory-policy noeviction maxmemory 1
-as_user verdict 1 'WARNING: 2 of 3 nodes can vote; writes_refused: .+; found memory_nearly_full; give a NAME to test writes'
+as_user verdict 1 'WARNING: 2 of 3 nodes can vote; writes_refused: .+; found memory_nearly_full: .+; give a NAME to test writes'
 on 1 config set maxmemory 0
 as_user verdict 0 'OK: 3 of 3 nodes can vote; give a NAME to test writes'
 on 1 acl setuser locks '-client|kill'
@@ -97,7 +97,7 @@ expect_json 0 "j['state'] == 'available' and j['holder'] is None" inspect --json
 expect_json 1 "j['owner'] == '$holder' and 0 < j['remaining_ms'] <= 30000 and j['votes'] >= 2
     and j['since_us'] in [node['fencing_counter'] for node in j['nodes']]" inspect --json a
 expect_json 2 "j['state'] == 'undecided' and j['nodes'][1]['answer'] == 'unreachable'" --nodes "$no_quorum" inspect --json a
-expect 1 '^a: undecided' --nodes "$no_quorum" inspect a
+expect 1 '^a: undecided: only 1 of 3 nodes could be read' --nodes "$no_quorum" inspect a
 expect_json 125 "'NAME' in j['error']" inspect --json
 
 # "Since" comes from the fencing counter, but only if that belongs to the holder.

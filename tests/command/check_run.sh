@@ -44,6 +44,7 @@ for shell in /bin/false /usr/sbin/nologin nologin; do
 done
 [[ $(at_nodes keys '*untouched*') != *untouched* ]] || fail 'it took the lock for a shell that runs nothing'
 grep -q '^redlock_runs_total.*"error".* 3$' shell.prom || fail 'the metrics lack those runs'
+SHELL=/bin/none expect 127 'SHELL is /bin/none, which does not exist' run a -c true
 SHELL=/bin/false expect 0 '' run a true
 expect 1 '' run a -- /bin/false -c true
 export SHELL=/bin/sh

@@ -52,25 +52,22 @@ std::size_t voters_in(const redlock::CheckReport& report) {
     return report.nodes.size() - without_vote.size();
 }
 
-std::string why_votes_are_missing(const redlock::CheckReport& report) {
-    std::vector<Finding> causes = report.findings;
-    std::erase_if(causes, [](const Finding& finding) { return !costs_vote(finding); });
-    return causes.empty() ? "" : "; " + redlock::detail::causes_among(causes, report);
-}
-
-/// Names the findings that cost no vote.
-std::string other_findings(const redlock::CheckReport& report) {
-    std::set<std::string_view> codes;
+/// Describes the findings that cost a vote, and then the other errors and warnings.
+std::string causes_in(const redlock::CheckReport& report) {
+    std::vector<Finding> missing_votes;
+    std::vector<Finding> others;
     for (const Finding& finding : report.findings) {
-        const bool is_shown = costs_vote(finding) || finding.code == Finding::Code::other_list;
-        if (finding.severity != Severity::note && !is_shown) codes.insert(to_string(finding.code));
+        if (costs_vote(finding)) {
+            missing_votes.push_back(finding);
+        } else if (finding.severity != Severity::note && finding.code != Finding::Code::other_list) {
+            others.push_back(finding);
+        }
     }
-    std::string text;
-    for (const std::string_view code : codes) text.append(text.empty() ? "; found " : ", ").append(code);
-    if (std::ranges::count(report.findings, Finding::Code::writes_unknown, &Finding::code) > 0) {
-        text.append("; give a NAME to test writes");
-    }
-    return text;
+    const bool needs_name =
+        std::ranges::count(report.findings, Finding::Code::writes_unknown, &Finding::code) > 0;
+    return joined({missing_votes.empty() ? "" : "; ", redlock::detail::causes_among(missing_votes, report),
+                   others.empty() ? "" : "; found ", redlock::detail::causes_among(others, report),
+                   needs_name ? "; give a NAME to test writes" : ""});
 }
 
 /// Nagios takes everything after a bar as performance data. redis-cli reads the escape within quotes, so a
@@ -124,8 +121,7 @@ Verdict verdict_on(redlock::Redlock& locks, const std::string& name) {
         std::ranges::count(report.findings, Finding::Code::other_list, &Finding::code) > 0;
     summary = joined({has_other_list ? "another list of nodes is in use; " : "", voters, " of ",
                       report.nodes.size(), " nodes can vote",
-                      voters < quorum ? joined({", but a lock needs ", quorum}) : "",
-                      why_votes_are_missing(report), other_findings(report)});
+                      voters < quorum ? joined({", but a lock needs ", quorum}) : "", causes_in(report)});
     return verdict;
 }
 

@@ -27,12 +27,14 @@ std::vector<std::string> variables_for(const redlock::Lock& lock) {
     return variables;
 }
 
-std::string exec_failure(const std::vector<std::string>& words, int error) {
+std::string exec_failure(const RunSettings& how, int error) {
+    const std::vector<std::string>& words = how.job;
     const std::string& program = words.front();
     if (error != ENOENT) return program + ": cannot execute: " + redlock::detail::words_for_error(error);
     if (program.find('/') != std::string::npos && ::access(program.c_str(), F_OK) == 0) {
         return program + ": its interpreter is missing; check the #! line and its line ending";
     }
+    if (how.is_shell_line) return "SHELL is " + program + ", which does not exist; set SHELL=/bin/sh";
     std::string text = program + ": command not found";
     if (std::any_of(words.begin(), words.end(),
                     [](const auto& word) { return word == "--" || word == "-c"; })) {
@@ -107,7 +109,7 @@ void Supervisor::await_command() {
         }
         step();
     }
-    if (job_.exec_error() != 0) notices_.add(exec_failure(how_.job, job_.exec_error()));
+    if (job_.exec_error() != 0) notices_.add(exec_failure(how_, job_.exec_error()));
 }
 
 /// A shell dies of SIGTERM at once, while the program that it started may still roll back its work.

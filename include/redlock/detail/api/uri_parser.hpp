@@ -278,7 +278,8 @@ class UriParser {
         const std::size_t colon = login.find(':');
         endpoint_.user_ = decode(uri, login.substr(0, colon));
         if (colon != std::string_view::npos) endpoint_.password_ = decode(uri, login.substr(colon + 1));
-        if (endpoint_.password_.empty()) fail(uri, "a user needs a password: user:password@");
+        if (endpoint_.password_.empty())
+            fail(uri, "the password is missing: write user:password@, or :password@ if there is no user");
         return rest.substr(at + 1);
     }
 
