@@ -87,6 +87,25 @@ TEST(RealFaults, R78_a_withdrawn_right_is_not_blamed_on_the_address) {
     work_until_logged(locks, log, "fix: give the user the rights");
 }
 
+TEST(RealFaults, R78_a_node_that_forbids_DEL_refuses_until_it_releases) {
+    RedisServer server{{.append_only = true}};
+    const Warnings log;
+    Redlock locks{server.uri(), log.added_to(patient())};
+    warm_up(locks);
+    server.query({"ACL", "SETUSER", "default", "-del"});
+    work_until_logged(locks, log, "fix: give the user the rights");
+    server.query({"ACL", "SETUSER", "default", "+del"});
+    work_until_logged(locks, log, "accepts");
+    EXPECT_THAT(log.so_far("refuses"), ElementsAre(testing::Not(HasSubstr(", on @user_script"))));
+}
+
+TEST(RealFaults, R78_a_name_outside_the_users_key_patterns_gets_advice_on_keys) {
+    const RedisServer server{{.tcp = true, .append_only = true, .users = {"app on >secret ~orders/* +@all"}}};
+    const Warnings log;
+    Redlock locks{server.tcp_uri("app:secret"), log.added_to(patient())};
+    work_until_logged(locks, log, "to the lock's keys; check(name)");
+}
+
 std::vector<std::string> ttl_warnings(const std::vector<std::string>& uris, std::chrono::milliseconds ttl,
                                       std::chrono::milliseconds extension) {
     Options options = patient();
@@ -191,6 +210,28 @@ TEST(Misuse, an_unlock_without_the_lock_warns_and_releases_nothing) {
     });
     EXPECT_THAT(lines,
                 ElementsAre(HasSubstr("unlock_shared() on 'catalog'"), HasSubstr("unlock() on 'catalog'")));
+}
+
+TEST(Misuse, a_second_unlock_leaves_the_mutex_usable) {
+    const auto lines = thread_warnings([](Redlock& locks) {
+        Mutex mutex{locks, "name"};
+        mutex.lock();
+        mutex.unlock();
+        mutex.unlock();
+        EXPECT_TRUE(mutex.try_lock());
+    });
+    EXPECT_THAT(lines, ElementsAre(HasSubstr("nothing was released")));
+}
+
+TEST(Misuse, an_unlock_for_another_thread_releases_and_warns_once) {
+    const auto lines = thread_warnings([](Redlock& locks) {
+        for (const char* name : {"a", "a", "b"}) {
+            Mutex mutex{locks, name, {.wait = patience}};
+            mutex.lock();
+            std::thread{[&] { mutex.unlock(); }}.join();
+        }
+    });
+    EXPECT_THAT(lines, ElementsAre(HasSubstr("released 'a', which another thread had locked")));
 }
 
 }  // namespace

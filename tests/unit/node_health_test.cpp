@@ -137,6 +137,32 @@ TEST_F(NodeLog, R78_a_nearly_full_node_has_one_fault) {
     EXPECT_THAT(warnings(), ElementsAre(HasSubstr("refuses"), HasSubstr("accepts requests again")));
 }
 
+TEST_F(NodeLog, R78_a_node_refuses_until_it_releases_although_it_grants) {
+    world[0]->says = [](const Request& request) -> std::optional<ModelReply> {
+        if (kind_of(request) != "release") return std::nullopt;
+        return ModelReply::error("ERR ACL failure in script: no permissions to run the 'del' command");
+    };
+    work_for(100ms);
+    for (int i = 0; i < 5; ++i, world.clock.advance(1s))
+        static_cast<void>(locks().try_lock("kept" + std::to_string(i), 1s).value().detach());
+    work_for(100ms);
+    world[0]->says = nullptr;
+    work_for(3s);
+    EXPECT_THAT(warnings(),
+                ElementsAre(AllOf(HasSubstr("0 refuses: "), HasSubstr("give the user the rights")),
+                            "memory://0 accepts requests again"));
+}
+
+TEST_F(NodeLog, R78_a_full_node_that_crashes_is_down_at_once) {
+    be_full_for(100ms);
+    world.refuse(0);
+    work_for(500ms);
+    world.resume(0);
+    work_for(3s);
+    EXPECT_THAT(warnings(),
+                ElementsAre(HasSubstr("refuses"), HasSubstr("is down"), HasSubstr("is up again")));
+}
+
 TEST_F(NodeLog, R78_the_last_line_names_the_present_cause) {
     be_full_for(100ms);
     world[0]->says = [](const Request& /*request*/) { return ModelReply::error("MISCONF no disk"); };
@@ -188,7 +214,9 @@ TEST_F(NodeLog, R78_a_release_is_a_warning_if_it_is_refused_but_not_if_it_is_slo
         }
         EXPECT_FALSE(refused.unlock());
     }
-    EXPECT_THAT(warnings(), ElementsAre(AllOf(HasSubstr("unlocked 'refused'"), HasSubstr("MISCONF"))));
+    EXPECT_THAT(warnings(), testing::UnorderedElementsAre(
+                                HasSubstr("0 refuses: MISCONF"), HasSubstr("1 refuses: MISCONF"),
+                                AllOf(HasSubstr("unlocked 'refused'"), HasSubstr("MISCONF"))));
 }
 
 TEST_F(NodeLog, R78_an_expiring_lock_gets_one_warning) {

@@ -241,6 +241,7 @@ TEST(LogTo, writes_lines_of_the_wanted_levels_without_tokens) {
     };
     EXPECT_TRUE(has("debug acquired 'a\\x0ab' after "));
     EXPECT_TRUE(has("error lost 'a\\x0ab' after "));
+    EXPECT_TRUE(has("it expired; fix: renew it"));
     EXPECT_TRUE(has("warning memory://0 is down: connection refused"));
     EXPECT_FALSE(has(token));
 }
@@ -253,6 +254,13 @@ TEST(LogTo, writes_a_negative_time_as_a_number) {
     EXPECT_TRUE(line.find(": -0.56 ms left") != std::string::npos) << line;
     EXPECT_EQ(detail::in_ms(-1234us), "-1.23 ms");
     EXPECT_EQ(detail::in_seconds(-1250ms), "-1.2 s");
+}
+
+// The request that met the slow quorum may have been a destructor's, or one of a call that succeeded.
+TEST(LogTo, R78_does_not_warn_of_a_slow_quorum) {
+    std::optional<Level> written;
+    log_to([&](Level level, std::string_view) { written = level; })->on_patience_grown({});
+    EXPECT_EQ(written, Level::info);
 }
 
 TEST(LogTo, does_not_doubt_a_release_if_a_quorum_lacks_the_key) {

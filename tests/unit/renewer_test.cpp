@@ -142,8 +142,8 @@ TEST(Renewer, R15_a_lock_that_expires_says_what_the_nodes_answered) {
         ASSERT_TRUE(eventually(patience, [&] { return !lines->text().empty(); }));
     }
     const std::string text = lines->text();
-    for (const char* part :
-         {"it expired", "granted", "unreachable (connection refused)", "MISCONF the disk is full"})
+    for (const char* part : {"it expired", "granted", "unreachable (connection refused)",
+                             "MISCONF the disk is full", "fix: check the nodes"})
         EXPECT_NE(text.find(part), std::string::npos) << text;
 }
 

@@ -87,16 +87,11 @@ class LogObserver final : public Observer {
                " left; fix: check the nodes and their load, or raise the ttl"});
     }
     void on_lost(const LostEvent& event) override {
-        using Reason = LostEvent::Reason;
-        const std::string_view why =
-            event.reason == Reason::expired ? "it expired"
-            : event.reason == Reason::revoked
-                ? "a quorum of the nodes no longer has it"
-                : "it was renewed up to its renew_limit (raise LockOptions::renew_limit; if a leader has "
-                  "outlasted its term, raise LeaderOptions::stop_time)";
-        write(event.reason == Reason::renew_limit ? Level::warning : Level::error,
-              {"lost ", in_quotes(event.resources), " after ", in_ms(event.held_for), ": ", why,
-               event.nodes.empty() ? "" : "; the nodes last answered", votes_in_words(event.nodes)});
+        const auto [cause, remedy] = words_for(event);
+        write(event.reason == LostEvent::Reason::renew_limit ? Level::warning : Level::error,
+              {"lost ", in_quotes(event.resources), " after ", in_ms(event.held_for), ": ", cause,
+               event.nodes.empty() ? "" : "; the nodes last answered", votes_in_words(event.nodes),
+               "; fix: ", remedy});
     }
     void on_released(const ReleasedEvent& event) override {
         using Way = ReleasedEvent::Way;
@@ -162,9 +157,9 @@ class LogObserver final : public Observer {
         write(event.allows_two_holders ? Level::error : Level::warning, {event.endpoint, ": ", event.detail});
     }
     void on_patience_grown(const PatienceGrownEvent& event) override {
-        write(Level::warning, {"a call failed because a quorum took ", event.answered_after.count(),
-                               " ms to answer, so the patience has grown to ", event.patience.count(),
-                               " ms; set Options::quorum_timeout to keep it constant"});
+        write(Level::info,
+              {"a quorum took ", event.answered_after.count(), " ms to answer, so the patience has grown to ",
+               event.patience.count(), " ms; set Options::quorum_timeout to keep it constant"});
     }
     void on_missed(const MissedEvent& event) override {
         write(Level::warning, {event.count, " events were dropped: the log is too slow"});
@@ -186,6 +181,20 @@ class LogObserver final : public Observer {
             case Health::quarantined: return {" does not vote: ", " is up and votes: its quarantine is over"};
         }
         return {"", " is up"};
+    }
+
+    /// Returns the cause and the remedy.
+    [[nodiscard]] static std::pair<const char*, const char*> words_for(const LostEvent& event) noexcept {
+        if (event.reason == LostEvent::Reason::revoked)
+            return {"a quorum of the nodes no longer has it", "look for restarts, evictions and deletions"};
+        if (event.reason == LostEvent::Reason::renew_limit) {
+            return {"it was renewed up to its renew_limit",
+                    "raise LockOptions::renew_limit; if a leader has outlasted its term, raise "
+                    "LeaderOptions::stop_time"};
+        }
+        if (!event.nodes.empty()) return {"it expired", "check the nodes and their load, or raise the ttl"};
+        return {"it expired",
+                "renew it, or raise the ttl; if you do renew it, look for a pause of the process"};
     }
 
     void write(Level level, std::initializer_list<Part> parts) {

@@ -39,7 +39,7 @@ class NodeHealth {
         last_disconnect_.clear();
         if (std::exchange(server_, eligibility_.server()) != eligibility_.server()) {
             if (state_ == State::healthy) report(State::healthy);
-            needed_ = Proof::none;
+            needed_ = 0;
             calm_at_.reset();
         }
         if (context_.options().ask_nodes) prove(Proof::reply);  // otherwise a login may send nothing
@@ -61,9 +61,14 @@ class NodeHealth {
         prove(Proof::reply);
         const Proof at_best = proof_in_yes(command.kind());
         if (at_best == Proof::reply) return;
-        has_voted_ = true;
-        if (answer.vote != Vote::refused) return prove(answer.vote == Vote::granted ? at_best : Proof::vote);
-        if (is_about_node(answer.text)) on_refusal(at_best, answer.text);
+        if (answer.vote == Vote::granted) prove(at_best);
+        if (at_best != Proof::release) {  // each new connection repeats the releases, so they show less
+            has_voted_ = true;
+            if (answer.vote != Vote::refused) prove(Proof::vote);
+        }
+        const bool is_trial = at_best == Proof::release && command.script() == nullptr;  // see NativeRelease
+        if (answer.vote == Vote::refused && !is_trial && is_about_node(answer.text))
+            on_refusal(at_best, answer.text);
     }
 
     /// Call it after each poll while the node is connected. The replies up to `read_until` have been read,
@@ -96,9 +101,17 @@ class NodeHealth {
    private:
     using State = NodeHealthEvent::State;
 
-    /// What a node has shown that it can do. Each includes those before it: a proxy without its server may
-    /// reply, a replica denies, and a full node extends.
-    enum class Proof : std::uint8_t { none, reply, vote, extension, grant };
+    /// What a node has shown that it can do, as a set of bits. Up to a grant, each includes those before it:
+    /// a proxy without its server may reply, a replica denies, and a full node extends. A node that forbids
+    /// DEL even grants.
+    enum class Proof : std::uint8_t {
+        reply = 0b1,
+        vote = 0b11,
+        extension = 0b111,
+        grant = 0b1111,
+        release = 0b10000
+    };
+    [[nodiscard]] static unsigned bits_of(Proof proof) noexcept { return static_cast<unsigned>(proof); }
 
     /// A nearly full node grants and refuses by turns, and one with too many clients fails in two ways. So a
     /// refusal ends, and a cause gives way to another, only if it has not been seen for this long.
@@ -106,6 +119,7 @@ class NodeHealth {
 
     [[nodiscard]] static Proof proof_in_yes(Command::Kind kind) noexcept {
         if (kind == Command::Kind::acquire || kind == Command::Kind::restore) return Proof::grant;
+        if (kind == Command::Kind::release) return Proof::release;
         return kind == Command::Kind::extend ? Proof::extension : Proof::reply;
     }
 
@@ -149,8 +163,8 @@ class NodeHealth {
         const TimePoint now = context_.now();
         if (is_absent()) causes_ = 0;  // that cause is certainly over
         if (!calm_at_) refusals_.on_failure(now);
-        note_cause(State::refusing, error, request_remedy(error, endpoint()));
-        needed_ = std::max(needed_, proof_against(error, refused));
+        note_cause(State::refusing, without_script_line(error), request_remedy(error, endpoint()));
+        needed_ |= bits_of(proof_against(error, refused));
         calm_at_ = now + calm_time.after(refusals_.flaps(now));
         refusals_.steady_from(*calm_at_);
     }
@@ -162,8 +176,9 @@ class NodeHealth {
 
     void fail(State state, Proof needed, const Fault& fault) {
         silent_since_.reset();
+        if (calm_at_ && state == State::down) causes_ = 0;  // refused requests do not explain that
         if (!note_cause(state, fault.text, connection_remedy(fault, endpoint()))) return;
-        needed_ = needed;
+        needed_ = bits_of(needed);
         calm_at_.reset();
     }
 
@@ -180,13 +195,11 @@ class NodeHealth {
         return true;
     }
 
-    void prove(Proof proof) noexcept {
-        if (proof >= needed_) needed_ = Proof::none;
-    }
+    void prove(Proof proof) noexcept { needed_ &= ~bits_of(proof); }
 
     /// Ends a fault that is over, and follows the quarantine.
     void settle() {
-        if (needed_ != Proof::none || (calm_at_ && !has_passed(*calm_at_, context_.now()))) return;
+        if (needed_ != 0 || (calm_at_ && !has_passed(*calm_at_, context_.now()))) return;
         calm_at_.reset();
         causes_ = 0;
         const auto quarantine = eligibility_.quarantine(context_.clock());
@@ -223,7 +236,7 @@ class NodeHealth {
     std::string remedy_;            ///< for the cause that was last reported
     TimePoint seen_at_{};           ///< when that cause last showed
     std::uint32_t causes_ = 0;      ///< how many were reported in this fault
-    Proof needed_ = Proof::none;    ///< what ends the fault
+    unsigned needed_ = 0;           ///< the bits of Proof that end the fault
     std::optional<TimePoint> calm_at_;
     FlapDamper refusals_{calm_time.longest};
     std::optional<TimePoint> silent_since_;

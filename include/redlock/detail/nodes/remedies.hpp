@@ -29,8 +29,6 @@ template <std::size_t Count>
     return otherwise;
 }
 
-inline constexpr std::string_view rights_remedy =
-    "give the user the rights that docs/operate/access.md lists";
 inline constexpr std::string_view loading_remedy = "wait until the server has loaded its data";
 inline constexpr std::string_view busy_remedy = "find the long-running script; SCRIPT KILL ends it";
 inline constexpr std::string_view silent_end_remedy =
@@ -165,7 +163,7 @@ inline constexpr std::string_view silent_end_remedy =
         Remedy{"select", "ACL SETUSER <user> +select, or no database in the URI"},
         Remedy{"SELECT", "no database in the URI: the server has none"},
         Remedy{"max number of clients", "raise maxclients on the server, or close connections"},
-        Remedy{"NOPERM", rights_remedy},
+        Remedy{"NOPERM", "give the user the rights that docs/operate/access.md lists"},
         Remedy{"LOADING", loading_remedy},
         Remedy{"BUSY", busy_remedy},
     };
@@ -217,6 +215,9 @@ inline constexpr std::string_view slot_moving_remedy =
 
 /// For a node that accepts the login, but answers a request with this error.
 [[nodiscard]] inline std::string_view request_remedy(std::string_view error, std::string_view endpoint) {
+    constexpr std::string_view rights_remedy =
+        "give the user the rights to the commands and to the lock's keys; check(name), with the name of a "
+        "resource, lists what is missing";
     constexpr std::array remedies{
         Remedy{"READONLY ", replica_remedy},
         Remedy{"MASTERDOWN ", replica_remedy},

@@ -97,6 +97,12 @@ namespace redlock { inline namespace v0_6 { namespace detail {
     return !has_code(error, "FOREIGN") && !has_code(error, "WRONGTYPE") && !has_code(error, "NOSCRIPT");
 }
 
+/// Redis 7 appends " script: <SHA>, on @user_script:<line>." to an error, which tells an operator nothing.
+[[nodiscard]] inline std::string_view without_script_line(std::string_view error) noexcept {
+    const std::size_t line = error.find(", on @user_script:");
+    return line == std::string_view::npos ? error : error.substr(0, error.rfind(" script: ", line));
+}
+
 [[nodiscard]] inline bool is_cluster_error(std::string_view error) noexcept {
     return error.starts_with("MOVED") || error.starts_with("ASK") || error.starts_with("CLUSTERDOWN");
 }
