@@ -23,7 +23,7 @@ sets_the_life_of_a_counter() {
 
 is_the_remedy_for_a_full_node() {
     query node1 config set maxmemory 1 >/dev/null
-    expect 125 'the same shorter --fence-ttl' "${patient[@]}" run a -- true
+    expect 125 'the same shorter --fence-ttl' "${patient[@]}" run -n a -- true
     expect 2 'the same shorter --fence-ttl' "${patient[@]}" check
     query node1 config set maxmemory 0 >/dev/null
 }
