@@ -163,7 +163,7 @@ class NodeHealth {
         const TimePoint now = context_.now();
         if (is_absent()) causes_ = 0;  // that cause is certainly over
         if (!calm_at_) refusals_.on_failure(now);
-        note_cause(State::refusing, without_script_line(error), request_remedy(error, endpoint()));
+        note_cause(State::refusing, error, request_remedy(error, endpoint()));
         needed_ |= bits_of(proof_against(error, refused));
         calm_at_ = now + calm_time.after(refusals_.flaps(now));
         refusals_.steady_from(*calm_at_);
@@ -217,7 +217,7 @@ class NodeHealth {
             NodeHealthEvent event;
             event.node = index_;
             event.endpoint = endpoint();
-            event.detail = detail;
+            event.detail = without_script_line(detail);
             event.state = state;
             event.before = before;
             event.remedy = remedy;
