@@ -143,7 +143,7 @@ TEST_F(NodeLog, R78_a_node_refuses_until_it_releases_although_it_grants) {
         return ModelReply::error("ERR ACL failure in script: no permissions to run the 'del' command");
     };
     work_for(100ms);
-    for (int i = 0; i < 5; ++i, world.clock.advance(1s))
+    for (int i = 0; i < 15; ++i, world.clock.advance(1s))  // longer than the release is repeated
         static_cast<void>(locks().try_lock("kept" + std::to_string(i), 1s).value().detach());
     work_for(100ms);
     world[0]->says = nullptr;
