@@ -153,6 +153,20 @@ TEST_F(NodeLog, R78_a_node_refuses_until_it_releases_although_it_grants) {
                             "memory://0 accepts requests again"));
 }
 
+TEST_F(NodeLog, R78_a_refused_trial_of_a_native_release_is_no_fault) {
+    int trials = 0;
+    options.notify = false;
+    world[0]->info.conditional_delete = detail::ConditionalDelete::delifeq;
+    world[0]->says = [&](const Request& request) -> std::optional<ModelReply> {
+        if (kind_of(request) != "DELIFEQ") return std::nullopt;
+        ++trials;
+        return ModelReply::error("ERR unknown command");
+    };
+    work_for(3s);
+    EXPECT_THAT(warnings(), IsEmpty());
+    EXPECT_EQ(trials, 1);
+}
+
 TEST_F(NodeLog, R78_a_full_node_that_crashes_is_down_at_once) {
     be_full_for(100ms);
     world.refuse(0);

@@ -88,10 +88,10 @@ std::optional<WallTime> held_since(const Inspection& seen) {
 std::string summary_of(const Inspection& seen) {
     if (seen.state == Inspection::State::available) return "available";
     if (seen.state == Inspection::State::undecided) {
-        const auto was_read = [](const auto& node) { return node.report.vote == redlock::Vote::granted; };
-        const auto read = static_cast<std::size_t>(std::ranges::count_if(seen.nodes, was_read));
-        if (read > seen.nodes.size() / 2) return "undecided: no quorum of the nodes agrees";
-        return joined({"undecided: only ", read, " of ", seen.nodes.size(), " nodes could be read"});
+        const auto votes = [](const auto& node) { return node.report.vote == redlock::Vote::granted; };
+        const auto voters = static_cast<std::size_t>(std::ranges::count_if(seen.nodes, votes));
+        if (voters > seen.nodes.size() / 2) return "undecided: no quorum of the nodes agrees";
+        return joined({"undecided: only ", voters, " of ", seen.nodes.size(), " nodes can vote"});
     }
     std::string text = "held by " + holder_of(seen);
     const std::string readers = reader_names("; read by ", seen);
