@@ -5,11 +5,10 @@
 
 #include <spdlog/spdlog.h>
 
-#include <cstdlib>
 #include <string_view>
 
 #include <redlock/observer.hpp>
-#include <redlock/redlock.hpp>
+#include <redlock/production.hpp>
 
 using namespace std::chrono_literals;
 
@@ -26,7 +25,11 @@ const auto to_spdlog = [logger = spdlog::default_logger()](redlock::Level level,
     }
 };
 
-redlock::Redlock locks{std::getenv("REDLOCK_NODES"), {.observer = redlock::log_to(to_spdlog)}};
+redlock::Redlock locks = [] {
+    auto settings = redlock::Settings::from_environment();
+    settings.options.observer = redlock::log_to(to_spdlog);
+    return redlock::Redlock{settings.nodes, settings.options};
+}();
 // [global end]
 
 }  // namespace

@@ -1,30 +1,47 @@
 // SPDX-License-Identifier: Apache-2.0
-// The README's program for production. It holds a lock until its input ends:
+// The README's program for production, the short form of service.cpp. It holds a lock until its input ends:
 //
 //   REDLOCK_NODES=URI,URI,... production
 
 // [production]
-#include <cstdlib>
+#include <poll.h>
+#include <signal.h>
+#include <unistd.h>
+
 #include <iostream>
-#include <redlock/observer.hpp>
-#include <redlock/redlock.hpp>
+#include <redlock/production.hpp>
+#include <thread>
+
+std::stop_token stop_on_sigterm() {  // call it before any thread starts
+    sigset_t signals{};
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGTERM);
+    pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+    std::stop_source stop;
+    std::thread{[=]() mutable {
+        if (int number = 0; sigwait(&signals, &number) == 0) stop.request_stop();
+    }}.detach();
+    return stop.get_token();
+}
 
 int main() try {
     using namespace std::chrono_literals;
-    const auto log = [](redlock::Level, std::string_view text) { std::clog << text << '\n'; };
-    redlock::Options options;
-    options.quorum_timeout = 1s;       // calls ride out a lost packet or a slow disk
-    options.close_timeout = 1s;        // so do the releases at exit
-    options.fence_ttl = 10min;         // how long an unused name takes memory on the nodes
-    options.restart_quarantine = 10s;  // at least your longest ttl
-    options.observer = redlock::log_to(log, redlock::Level::warning);
-    redlock::Redlock locks{std::getenv("REDLOCK_NODES"), options};  // share it among threads
+    const auto stop = stop_on_sigterm();
+    const auto settings = redlock::Settings::from_environment();
+    redlock::Redlock locks{settings.nodes, settings.options};  // share it among threads
 
-    const redlock::LockOptions how{.ttl = 10s, .wait = 30s, .renew = true, .renew_limit = redlock::forever};
-    const auto lock = locks.lock("orders/42", how).value();
-    for (std::string job; std::getline(std::cin, job);) {
-        if (!lock.owns_lock()) return 1;  // the log says why
-        std::cout << job << ", fencing token " << lock.fencing_token() << '\n';
+    const redlock::LockOptions how{.wait = 30s, .renew = true, .renew_limit = redlock::forever, .stop = stop};
+    const auto lock = locks.lock("orders/42", how);  // released when main() returns
+    if (stop.stop_requested()) return 0;
+    const auto expiring = lock.value().expiring(2s);  // fires if it is lost, or will be in 2 s
+
+    pollfd input{STDIN_FILENO, POLLIN, 0};
+    for (char byte = 0; !stop.stop_requested();) {  // your work goes here
+        if (expiring.stop_requested()) return 1;
+        if (poll(&input, 1, 100) < 1) continue;
+        if (read(input.fd, &byte, 1) < 1) break;
+        if (byte == '\n') std::cout << ", fencing token " << lock->fencing_token();
+        std::cout << byte << std::flush;
     }
 } catch (const std::exception& error) {
     std::cerr << error.what() << '\n';

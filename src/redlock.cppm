@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The library as a C++20 module: `import redlock;` replaces the headers. It omits the macros, TLS, Asio,
-// metrics, formatters and wills, whose headers you can include alongside it. It is compiled with REDLOCK_COMPILED
-// and linked with redlock.cpp, so importers compile no library code. With clang++ before 17, a program that uses
-// co_await must include <coroutine> itself.
+// metrics, formatters, wills and production.hpp, whose headers you can include alongside it. It is compiled with
+// REDLOCK_COMPILED and linked with redlock.cpp, so importers compile no library code. With clang++ before 17, a
+// program that uses co_await must include <coroutine> itself.
 module;
 
 #include <redlock/async.hpp>
@@ -22,6 +22,7 @@ export namespace redlock {
 // locks
 using redlock::BasicLock;
 using redlock::BasicMutex;
+using redlock::BasicRecursiveMutex;
 using redlock::BasicRedlock;
 using redlock::BasicSharedMutex;
 using redlock::Clock;
@@ -30,6 +31,7 @@ using redlock::LeaseClock;
 using redlock::Lock;
 using redlock::Mutex;
 using redlock::one_of;
+using redlock::RecursiveMutex;
 using redlock::Redlock;
 using redlock::ResourceAccess;
 using redlock::Resources;

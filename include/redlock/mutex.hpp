@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// Mutex and SharedMutex: distributed locks for std::unique_lock, std::shared_lock and friends.
+// Mutex, RecursiveMutex and SharedMutex: distributed locks for std::unique_lock, std::shared_lock and
+// friends.
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -41,6 +43,9 @@ template <class AnyClock, class Duration>
 }
 
 }  // namespace detail
+
+template <class Transport, class Clock>
+class BasicRecursiveMutex;
 
 /// A distributed mutex that meets the Lockable and TimedLockable requirements, for std::unique_lock,
 /// std::lock_guard, std::scoped_lock and std::lock. It excludes other threads of this process too, and is as
@@ -101,6 +106,7 @@ class BasicMutex {
     [[nodiscard]] lock_type& held() noexcept { return *lock_; }
 
    private:
+    friend class BasicRecursiveMutex<Transport, Clock>;
     friend class BasicSharedMutex<Transport, Clock>;
 
     using Nanoseconds = std::chrono::nanoseconds;
@@ -135,6 +141,54 @@ class BasicMutex {
     std::optional<lock_type> lock_;                 ///< belongs to the thread that has locked the mutex
     std::map<std::thread::id, lock_type> readers_;  ///< of a SharedMutex; the occupancy's mutex guards it
 };
+
+/// A Mutex that its holder may lock again, with the contract of std::recursive_timed_mutex. Only the first
+/// level goes to the nodes, so all levels share one lease and one fencing token. The other notes on Mutex
+/// apply: in particular, a second RecursiveMutex for the same resource is a rival, even on this thread.
+/// Since 0.6.
+template <class Transport, class Clock>
+class BasicRecursiveMutex : private BasicMutex<Transport, Clock> {
+    using Base = BasicMutex<Transport, Clock>;
+
+   public:
+    /// The lock that held() returns.
+    using lock_type = BasicLock<Transport, Clock>;
+
+    /// Creates an unlocked mutex, like Mutex.
+    BasicRecursiveMutex(BasicRedlock<Transport, Clock>& locks, Resources resources, LockOptions how = {});
+
+    /// These work as for a Mutex, unless this thread holds the mutex. Then they add a level without blocking,
+    /// and do not extend the lease. If the lease is lost, they add none: lock() throws redlock::Error with
+    /// errc::lost, and the try functions return false.
+    void lock();
+    [[nodiscard]] bool try_lock() { return try_lock_for(std::chrono::seconds{0}); }
+    template <class Rep, class Period>
+    [[nodiscard]] bool try_lock_for(const std::chrono::duration<Rep, Period>& timeout) {
+        return is_held_here() ? try_nest() : Base::try_lock_for(timeout);
+    }
+    template <class AnyClock, class Duration>
+    [[nodiscard]] bool try_lock_until(const std::chrono::time_point<AnyClock, Duration>& when) {
+        return is_held_here() ? try_nest() : Base::try_lock_until(when);
+    }
+
+    /// Removes one level, and releases the lock with the last. Does nothing if this thread does not hold the
+    /// mutex; the observer hears of that.
+    void unlock() noexcept;
+
+    /// These are as for a Mutex.
+    using Base::held;
+    using Base::last_failure;
+
+   private:
+    [[nodiscard]] bool is_held_here() const;
+    [[nodiscard]] Result<void> nest();
+    [[nodiscard]] bool try_nest();
+
+    std::size_t nested_ = 0;  ///< the levels after the first; belongs to the holder
+};
+
+/// The standard instantiation of BasicRecursiveMutex.
+using RecursiveMutex = BasicRecursiveMutex<hiredis::Transport, LeaseClock>;
 
 /// A distributed read-write lock that meets the SharedTimedMutex requirements, for std::shared_lock and
 /// std::unique_lock. A writer excludes everyone, as with Mutex, whose notes apply. Readers in any number of
@@ -191,6 +245,7 @@ Mutex(BasicRedlock<Transport, Clock>&, Resources, LockOptions = {}) -> Mutex<Tra
 
 #ifdef REDLOCK_COMPILED
 extern template class redlock::BasicMutex<redlock::hiredis::Transport, redlock::LeaseClock>;
+extern template class redlock::BasicRecursiveMutex<redlock::hiredis::Transport, redlock::LeaseClock>;
 extern template class redlock::BasicSharedMutex<redlock::hiredis::Transport, redlock::LeaseClock>;
 #else
 #include "redlock/detail/api/mutex.hpp"

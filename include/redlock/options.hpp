@@ -87,8 +87,8 @@ struct Options {
     bool fencing = true;
     /// How long a node keeps a resource's fencing counter after its last use. If you lock many different
     /// names, such as one per order, set ten minutes to save memory; see docs/operate/memory.md. The clients'
-    /// wall clocks must differ by less than this time. Give all clients of a resource the same value, longer
-    /// than any ttl. 1 s to 10 years.
+    /// wall clocks must differ by less than this time. Clients of 0.5 and later may have different values.
+    /// 1 s to 10 years.
     std::chrono::milliseconds fence_ttl = std::chrono::hours{24};
     /// Key suffixes of a resource's fencing counter and queue, as in `{name}:redlock-fence`. They must differ
     /// from each other and be the same for all clients of a resource. 1 to 64 printable characters, without

@@ -12,6 +12,7 @@
 #include "redlock/custom.hpp"
 #include "redlock/mutex.hpp"
 #include "redlock/observer.hpp"
+#include "redlock/production.hpp"
 #include "redlock/redlock.hpp"
 #include "redlock/shards.hpp"
 
@@ -22,6 +23,7 @@
 #include "redlock/detail/api/handoff.hpp"
 #include "redlock/detail/api/observer.hpp"
 #include "redlock/detail/api/options.hpp"
+#include "redlock/detail/api/production.hpp"
 #include "redlock/detail/api/result.hpp"
 #include "redlock/detail/api/shards.hpp"
 #include "redlock/detail/client/sync_waits.hpp"
@@ -49,7 +51,10 @@ template class detail::BasicTransport<detail::OperatingSystem>;
 template class BasicRedlock<hiredis::Transport, LeaseClock>;
 template class BasicLock<hiredis::Transport, LeaseClock>;
 template class BasicMutex<hiredis::Transport, LeaseClock>;
+template class BasicRecursiveMutex<hiredis::Transport, LeaseClock>;
 template class BasicSharedMutex<hiredis::Transport, LeaseClock>;
+
+template Settings Settings::from_environment<>(const MakeTls&);
 
 template Shards::Shards(const std::vector<Shard>&, const Options&);
 template struct detail::ShardsOverTags<Shards>;

@@ -46,4 +46,20 @@ limits_the_error_of_the_clock() {
     [[ $(warnings) == 1 ]] || fail "check warns $(warnings) times"
 }
 
-run_cases sets_the_life_of_a_counter is_the_remedy_for_a_full_node limits_the_error_of_the_clock
+notes_a_clock_that_is_too_far_off_for_programs() {
+    local seconds note='note clock_offset: .*too far off for programs'
+    for seconds in 240 360 -360; do
+        launch relay.log python3 -B "$(dirname -- "${BASH_SOURCE[0]}")/clock_relay.py" "$directory"/{"off$seconds",node1}.sock $seconds
+        says relay.log listening
+    done
+    has_no_note() { ! grep -qE "$note" "$directory/out" || fail "there is a note $1"; }
+    expect 1 "$note" "${patient[@]}" --nodes "unix://$directory/off360.sock" check
+    expect 1 "$note" "${patient[@]}" --nodes "unix://$directory/off-360.sock" check
+    REDLOCK_FENCE_TTL=1h expect 1 '' "${patient[@]}" --nodes "unix://$directory/off360.sock" check
+    has_no_note 'although the variable sets an hour'
+    expect 1 '' "${patient[@]}" --nodes "unix://$directory/off240.sock" check
+    has_no_note 'for four minutes'
+}
+
+run_cases sets_the_life_of_a_counter is_the_remedy_for_a_full_node limits_the_error_of_the_clock \
+    notes_a_clock_that_is_too_far_off_for_programs

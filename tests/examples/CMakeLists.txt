@@ -7,7 +7,7 @@ function(redlock_example_test name script)
 endfunction()
 
 # The gate runs the recipes too.
-foreach(name IN ITEMS cache leader prefix production)
+foreach(name IN ITEMS cache leader prefix production service)
   redlock_example_test(examples.recipe.${name} check_${name}.sh $<TARGET_FILE:example_${name}>)
   set_property(TEST examples.recipe.${name} APPEND PROPERTY LABELS gate)
   add_dependencies(redlock_gate example_${name})
@@ -15,7 +15,9 @@ endforeach()
 
 if(TARGET redlock_command)
   redlock_example_test(examples.recipe.will check_will.sh $<TARGET_FILE:example_will> $<TARGET_FILE:redlock_command>)
-  set_property(TEST examples.recipe.will APPEND PROPERTY LABELS gate)
+  redlock_example_test(examples.recipe.environments check_environments.sh $<TARGET_FILE:example_service>
+                       $<TARGET_FILE:redlock_command>)
+  set_property(TEST examples.recipe.will examples.recipe.environments APPEND PROPERTY LABELS gate)
   add_dependencies(redlock_gate example_will)
 endif()
 

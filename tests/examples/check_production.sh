@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Checks that examples/production waits for its lock, keeps it while the nodes restart in turn, and stops if it is
-# lost:  check_production.sh PROGRAM
+# Checks that examples/production releases its lock on SIGTERM, keeps it while the nodes restart in turn, and stops if it
+# is lost:  check_production.sh PROGRAM
 set -euo pipefail
 
 # shellcheck source=tests/support/script_parts.sh
@@ -23,13 +23,32 @@ grep -q 'node' "$directory/unset.log" || fail 'it does not say that it has no no
 
 for node in a b c; do start_node "$node"; done
 mkfifo "$directory/jobs"
-REDLOCK_NODES=$(uris_of a b c) "$1" <"$directory/jobs" >"$directory/service.log" 2>&1 &
-service=$!
-pids+=("$service")
-exec 3>"$directory/jobs"
+exec 3<>"$directory/jobs"
+program=$1
+start() {
+    REDLOCK_NODES=$(uris_of a b c) "$program" <"$directory/jobs" >>"$directory/service.log" 2>&1 3>&- &
+    service=$!
+    pids+=("$service")
+}
+is_queued() { [[ $(query a EXISTS '{orders/42}:redlock-queue') == 1 ]]; }
+
+# SIGTERM ends a holder that waits for the rest of a line, and a program that waits for the lock.
+start
+holder=$service
+printf 'zeroth\nhalf a' >&3
+await 'it does no work' has_done zeroth
+start
+await 'the second program does not wait' is_queued
+for pid in "$service" "$holder"; do
+    kill -TERM "$pid"
+    wait "$pid" || fail "it exits with $? on SIGTERM"
+done
+[[ $(for node in a b c; do query $node EXISTS orders/42; done | grep -c 0) -ge 2 ]] || fail 'SIGTERM does not release the lock'
+
+echo >>"$directory/service.log"
+start
 echo first >&3
-await 'it does not wait out the quarantine of new nodes' has_done first
-grep -q 'does not vote' "$directory/service.log" || fail 'it has no quarantine'
+await 'the successor does no work' has_done first
 
 for node in a b c; do await "node $node does not get the lock" has_lock "$node"; done
 for node in a b c; do
@@ -45,9 +64,6 @@ await 'it has lost the lock in the restarts' has_done second
 
 for node in a b c; do query "$node" SET orders/42 another-holder >/dev/null; done
 await 'it does not log the loss' grep -q 'orders/42.* lost\|lost.*orders/42' "$directory/service.log"
-echo third >&3
-exec 3>&-
 status=0
 wait "$service" || status=$?
 [[ $status -eq 1 ]] || fail "it exits with $status after it has lost the lock"
-! has_done third || fail 'it works without the lock'

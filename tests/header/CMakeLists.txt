@@ -7,7 +7,7 @@ set(root "${PROJECT_SOURCE_DIR}/include")
 file(GLOB_RECURSE headers CONFIGURE_DEPENDS RELATIVE "${root}" "${root}/redlock/*.hpp")
 
 # These hold the definitions for a public header, which includes them after its declarations.
-list(FILTER headers EXCLUDE REGEX "^redlock/detail/api/(async|check|endpoint|handoff|lock|mutex|observer|options|redlock|result|shards|uri_parser)[.]hpp$")
+list(FILTER headers EXCLUDE REGEX "^redlock/detail/api/(async|check|endpoint|handoff|lock|mutex|observer|options|production|redlock|result|shards|uri_parser)[.]hpp$")
 list(REMOVE_ITEM headers redlock/detail/client/sync_waits.hpp redlock/detail/engine/turn.hpp)
 
 if(NOT CMAKE_SYSTEM_NAME STREQUAL "Linux")

@@ -9,11 +9,13 @@
 #include "redlock/hiredis/fenced.hpp"
 #include "redlock/inspect.hpp"
 #include "redlock/mutex.hpp"
+#include "redlock/production.hpp"
 #include "redlock/redlock.hpp"
 
 template class redlock::BasicRedlock<redlock::hiredis::Transport, redlock::LeaseClock>;
 template class redlock::BasicLock<redlock::hiredis::Transport, redlock::LeaseClock>;
 template class redlock::BasicMutex<redlock::hiredis::Transport, redlock::LeaseClock>;
+template class redlock::BasicRecursiveMutex<redlock::hiredis::Transport, redlock::LeaseClock>;
 template class redlock::Result<redlock::Inspection>;
 
 // Options in a brace list are destroyed in the caller's code.
@@ -60,3 +62,7 @@ int use_all(redlock::Redlock& locks) {
     const auto seen = locks.inspect("a");
     return seen && seen->state == redlock::Inspection::State::held ? 0 : 4;
 }
+
+redlock::Settings read_settings();
+
+redlock::Settings read_settings() { return redlock::Settings::from_environment(); }

@@ -229,6 +229,27 @@ TEST(Fork, a_mutex_can_be_unlocked_in_the_child_though_a_thread_of_the_parent_wa
     EXPECT_TRUE(mutex.held().owns_lock());
 }
 
+TEST(Fork, the_child_holds_no_level_of_a_recursive_mutex) {
+#if REDLOCK_TEST_IS_SANITIZED
+    GTEST_SKIP() << unlike_a_child;
+#endif
+    Cluster cluster{3};
+    auto locks = connect_to(cluster);
+    RecursiveMutex mutex{locks, "name", {.ttl = 60s}};
+    const std::lock_guard guard{mutex};
+    const auto status = in_child([&] {
+        mutex.unlock();
+        try {
+            mutex.lock();
+        } catch (const Error& error) {
+            return error.failure() == errc::invalid_argument ? 0 : 1;
+        }
+        return 2;
+    });
+    EXPECT_EQ(status, 0);
+    EXPECT_GE(cluster.count_holding("name"), 2U);
+}
+
 TEST(Fork, the_child_may_destroy_a_mutex_that_a_thread_of_the_parent_waits_for) {
 #if REDLOCK_TEST_IS_SANITIZED
     GTEST_SKIP() << unlike_a_child;

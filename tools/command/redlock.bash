@@ -27,7 +27,7 @@ _redlock() {
         return
         ;;
     --nodes | --user | --node-timeout | --quarantine | --server-name | --ttl | -w | --wait | -E | --kill-after | --interval | --count | \
-        --connect-timeout | --fence-ttl | --fence-suffix | --queue-suffix | --meta-prefix | --shards | --hold | --stop-time | --permits | --also | --timeout | --conflict-exit-code | -c | --command)
+        --connect-timeout | --fence-ttl | --fence-suffix | --queue-suffix | --meta-prefix | --shards | --hold | --max-time | --stop-time | --permits | --also | --timeout | --conflict-exit-code | -c | --command)
         return
         ;;
     esac
@@ -55,7 +55,7 @@ _redlock() {
             esac
         done
         options+=' --ttl --wait --nonblock --conflict-exit-code --kill-after --hold --also --command --exclusive --close --metrics-file'
-        options+=' --shared --permits --single-child --stop-time'
+        options+=' --shared --permits --single-child --stop-time --max-time'
         ;;
     check) options+=' --json --shards' ;;
     inspect) options+=' --json' ;;

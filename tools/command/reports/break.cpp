@@ -21,6 +21,7 @@
 #include <redlock/detail/protocol/every_script.hpp>
 #include <redlock/detail/protocol/lock_spec.hpp>
 #include <redlock/detail/protocol/reader_scripts.hpp>
+#include <redlock/detail/settings/environment.hpp>
 
 #include "reports/holder.hpp"
 #include "reports/lua.hpp"
@@ -84,13 +85,13 @@ return 'deleted')";
 /// lua::wake needs this function.
 constexpr std::string_view digits = " local function digits(number) return string.format('%.0f', number) end";
 
-Nodes::Request request_of(std::string_view body, const std::string& name, const Settings& settings) {
+Nodes::Request request_of(std::string_view body, const std::string& name, const redlock::Options& options) {
     return {"EVAL",
             script_of(body),
             "1",
             name,
-            detail::fence_key(name, settings.fence_suffix),
-            settings.fence_suffix,
+            detail::fence_key(name, options.fence_suffix),
+            options.fence_suffix,
             detail::fence_key(name, detail::readers_suffix)};
 }
 
@@ -112,9 +113,9 @@ void say_failures(const Replies& replies, const std::string& consequence) {
 
 /// Asks what each node has under the name. Throws without a quorum: the holder could then renew its lock on
 /// the other nodes, and would restore what we delete.
-Replies classify(Nodes& nodes, const std::string& name, const Settings& settings) {
+Replies classify(Nodes& nodes, const std::string& name) {
     nodes.refresh();
-    Replies kinds = nodes.ask({nodes.size(), request_of(classify_key, name, settings)});
+    Replies kinds = nodes.ask({nodes.size(), request_of(classify_key, name, nodes.options())});
     if (count_answers(kinds) >= nodes.quorum()) return kinds;
     say_failures(kinds, "could not be read");
     throw std::runtime_error{joined(
@@ -159,8 +160,8 @@ std::string log_line(const std::string& name, const Inspection& seen) {
     const passwd* account = ::getpwuid(::getuid());
     std::string user = account != nullptr ? account->pw_name : joined({"uid ", ::getuid()});
     if (const char* caller = std::getenv("SUDO_USER")) user += joined({" (sudo by ", caller, ")"});
-    return joined({"redlock break: ", printable(user), " at ", owner_of_this_process(), " took ",
-                   quoted_name(name), " from ", losers_of(seen)});
+    return joined({"redlock break: ", printable(user), " at ", detail::settings::owner_of_this_process(),
+                   " took ", quoted_name(name), " from ", losers_of(seen)});
 }
 
 bool user_agrees(const std::string& name, const Inspection& seen) {
@@ -179,9 +180,9 @@ bool user_agrees(const std::string& name, const Inspection& seen) {
 /// Returns the digests of the tokens that may be deleted. An Inspection only counts readers, so this asks for
 /// theirs. The fencing counter alone would not tell two readings apart if the clients have fencing off.
 std::string digests_of(Nodes& nodes, const std::string& name, const Inspection& seen, const Replies& kinds,
-                       const Settings& settings, bool is_forced) {
+                       bool is_forced) {
     const auto request =
-        request_of(joined({detail::lua::reading_in, digests_in, list_readers}), name, settings);
+        request_of(joined({detail::lua::reading_in, digests_in, list_readers}), name, nodes.options());
     std::vector<Nodes::Request> requests(nodes.size());
     std::string digests;
     for (std::size_t i = 0; i < kinds.size(); ++i) {
@@ -198,13 +199,13 @@ std::string digests_of(Nodes& nodes, const std::string& name, const Inspection& 
 }
 
 Nodes::Request deletion_of(const std::string& name, const Inspection& seen, const std::string& digests,
-                           const Settings& settings, bool is_forced) {
+                           const redlock::Options& options, bool is_forced) {
     namespace lua = detail::lua;
     auto request =
         request_of(joined({lua::ask, lua::counters, lua::waiters, lua::notify_next, lua::clock, digits,
                            lua::writer_ahead, lua::wake, lua::reading_in, digests_in, delete_key}),
-                   name, settings);
-    request.insert(request.end(), {detail::queue_key(name, settings.queue_suffix), is_forced ? "force" : "",
+                   name, options);
+    request.insert(request.end(), {detail::queue_key(name, options.queue_suffix), is_forced ? "force" : "",
                                    std::to_string(largest_counter(seen)), digests, log_line(name, seen)});
     return request;
 }
@@ -246,7 +247,7 @@ int report(const Replies& replies, std::size_t quorum, const std::string& name, 
 int break_lock(const Settings& settings, const std::string& name, bool is_confirmed, bool is_forced) {
     Nodes nodes{settings};
     nodes.validate_name(name);
-    const Replies kinds = classify(nodes, name, settings);
+    const Replies kinds = classify(nodes, name);
     // Data on a minority stays, but does not protect a lock on the other nodes.
     if (count_of(kinds, "data") >= (any_is(kinds, "lock") ? nodes.quorum() : 1))
         return leave_alone(quoted_name(name) + " holds data that is not a lock");
@@ -259,13 +260,13 @@ int break_lock(const Settings& settings, const std::string& name, bool is_confir
         return leave_alone(quoted_name(name) +
                            " may be data, or another client's lock; --force deletes it anyway");
     }
-    const std::string digests = digests_of(nodes, name, seen, kinds, settings, is_forced);
+    const std::string digests = digests_of(nodes, name, seen, kinds, is_forced);
     std::cout << "A holder that is alive may learn of the loss only at its next renewal.\n"
                  "Until then it keeps working, even if somebody else has the lock.\n"
               << std::flush;
     if (!is_confirmed) {
         if (!user_agrees(name, seen)) return leave_alone("the answer was not yes");
-        classify(nodes, name, settings);  // the quorum may have gone while we asked
+        classify(nodes, name);  // the quorum may have gone while we asked
         const Inspection now = nodes.inspect({name}).front();
         if (!now.holder.empty() &&
             (now.holder != seen.holder || largest_counter(now) > largest_counter(seen))) {
@@ -273,8 +274,8 @@ int break_lock(const Settings& settings, const std::string& name, bool is_confir
         }
     }
     const auto pause = milliseconds_of(std::min(settings.node_timeout_s, 2.0));
-    return report(sweep(nodes, deletion_of(name, seen, digests, settings, is_forced), pause), nodes.quorum(),
-                  name, seen);
+    return report(sweep(nodes, deletion_of(name, seen, digests, nodes.options(), is_forced), pause),
+                  nodes.quorum(), name, seen);
 }
 
 }  // namespace command

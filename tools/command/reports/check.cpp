@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <cstddef>
 #include <iostream>
 #include <optional>
@@ -15,6 +16,7 @@
 
 #include <redlock/detail/base/format.hpp>
 #include <redlock/detail/protocol/quorum.hpp>
+#include <redlock/production.hpp>
 #include <redlock/redlock.hpp>
 #include <redlock/shards.hpp>
 
@@ -107,9 +109,33 @@ struct Verdict {
     std::string summary{};
 };
 
-Verdict verdict_on(redlock::Redlock& locks, const std::string& name) {
+/// Unless a variable sets it, our fence_ttl is a day, but that of programs is shorter. So they need a better
+/// clock than we do.
+void examine_clock_for_programs(redlock::CheckReport& report) {
+    const std::chrono::milliseconds fence_ttl = redlock::production_options().fence_ttl;
+    const auto is_quorum_off = [&](int sign) {
+        const auto is_off = [&](const redlock::CheckReport::Node& node) {
+            return node.clock_offset && sign * *node.clock_offset > fence_ttl / 2;
+        };
+        return std::cmp_greater_equal(std::ranges::count_if(report.nodes, is_off),
+                                      redlock::detail::quorum_of(report.nodes.size()));
+    };
+    if (!is_quorum_off(1) && !is_quorum_off(-1)) return;
+    report.findings.insert(
+        std::ranges::find_if(report.findings,
+                             [](const Finding& finding) { return finding.node.has_value(); }),
+        {Severity::note, Finding::Code::clock_offset, std::nullopt, "",
+         "the wall clock of this machine is too far off for programs with the recommended options",
+         "they keep fencing counters for ten minutes, so their fencing tokens can go backwards if their "
+         "clocks "
+         "are more than five minutes off",
+         "synchronise the clocks of this machine and the nodes (NTP), or raise REDLOCK_FENCE_TTL"});
+}
+
+Verdict verdict_on(redlock::Redlock& locks, const Settings& settings, const std::string& name) {
     Verdict verdict{locks.check(name).value()};
     auto& [report, voters, quorum, status, summary] = verdict;
+    if (!settings.sources["--fence-ttl"].is_set()) examine_clock_for_programs(report);
     for (Finding& finding : report.findings) {
         for (std::string* text : {&finding.what, &finding.why, &finding.remedy}) *text = in_our_words(*text);
     }
@@ -142,7 +168,7 @@ int print(const Verdict& verdict, bool is_json) {
 
 int check(const Settings& settings, const std::string& name, bool is_json) {
     auto locks = connect(settings);
-    return print(verdict_on(locks, name), is_json);
+    return print(verdict_on(locks, settings, name), is_json);
 }
 
 int check_shards(const Settings& settings, std::size_t count, bool is_json) {
@@ -153,7 +179,7 @@ int check_shards(const Settings& settings, std::size_t count, bool is_json) {
     for (std::size_t i = 0; i < count; ++i) {  // one at a time, because each takes a dozen descriptors
         const redlock::Shard shard = redlock::detail::shard_on_tag(clusters, i);
         redlock::Redlock locks{shard.nodes, options};
-        Verdict verdict = verdict_on(locks, {});
+        Verdict verdict = verdict_on(locks, settings, {});
         verdict.summary.insert(0, shard.name + ": ");
         if (verdict.status == ok) ++good;
         if (!worst || std::pair{verdict.status, worst->voters} > std::pair{worst->status, verdict.voters})

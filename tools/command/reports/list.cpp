@@ -180,14 +180,14 @@ int list(const Settings& settings, const std::string& pattern, bool wants_all, b
         say(redlock::detail::printable(redlock::detail::joined(
             {"only names with the tag of the URIs are listed: {", nodes.tag(), "}"})));
     }
-    Scan scan = scan_nodes(nodes, pattern, settings.fence_suffix, wants_all);
+    Scan scan = scan_nodes(nodes, pattern, nodes.options().fence_suffix, wants_all);
     const std::vector<std::string> names{scan.names.begin(), scan.names.end()};
     const std::vector<Inspection> locks = nodes.inspect(names);
     Table table{{"LOCK", "STATE", "HOLDER", "VOTES", "LEFT", "AGE", ""}};
     std::vector<std::string> objects;
     for (std::size_t i = 0; i < names.size(); ++i) {
         const Inspection& seen = locks[i];
-        add_failures(scan, seen, redlock::detail::fence_key(names[i], settings.fence_suffix));
+        add_failures(scan, seen, redlock::detail::fence_key(names[i], nodes.options().fence_suffix));
         if (!has_keys(seen) || (seen.state == Inspection::State::available && !wants_all)) continue;
         if (is_json) {
             objects.push_back(json::lock(names[i], seen));

@@ -105,6 +105,8 @@ Nodes::~Nodes() { static_cast<void>(client_->engine().run(disconnect(client_->en
 
 std::size_t Nodes::quorum() const noexcept { return detail::quorum_of(size()); }
 
+const redlock::Options& Nodes::options() const noexcept { return client_->engine().options(); }
+
 std::vector<redlock::NodeStatus> Nodes::refresh() {
     using State = redlock::NodeStatus::State;
     std::vector<redlock::NodeStatus> statuses =

@@ -27,6 +27,7 @@ class Nodes {
 
     [[nodiscard]] std::size_t size() const noexcept { return left_out_.size(); }
     [[nodiscard]] std::size_t quorum() const noexcept;
+    [[nodiscard]] const redlock::Options& options() const noexcept;
 
     /// Returns the hash tag that all names need, or an empty string.
     [[nodiscard]] std::string_view tag() const noexcept;

@@ -27,6 +27,7 @@ With --also, it gets REDLOCK_NAME_2, REDLOCK_FENCING_TOKEN_2 and so on too.
 
 The exit status is that of the command, or:
   1    another client holds the lock (see -E)
+  123  the job was ended at --max-time
   124  the lock was lost, or had less than --stop-time left
   125  redlock itself failed, or found no majority
   126  the command cannot be run
@@ -35,7 +36,7 @@ The exit status is that of the command, or:
 To run a nightly job on one of several machines, put this in each crontab:
   PATH=/usr/local/bin:/usr/bin:/bin
   REDLOCK_NODES_FILE=/etc/redlock/nodes
-  0 3 * * * redlock run -n -E 0 --hold 1m --stop-time 5s backup -- ./backup.sh
+  0 3 * * * redlock run -n -E 0 --hold 1m --stop-time 5s --max-time 6h backup -- ./backup.sh
 
 See redlock --help for the nodes, and man redlock for the rest.)";
 
@@ -120,8 +121,8 @@ inline void add_run(CLI::App& app, Settings& settings, RunSettings& how, std::fu
     add_time("--ttl", how.ttl, "how soon others get the lock if this machine dies (30s)");
     add_time("--stop-time", how.stop_time,
              "if renewals fail, send SIGTERM this long before the lock expires (0)");
-    add_time("--kill-after", how.kill_after,
-             "the time from SIGTERM to SIGKILL if the lock is lost or expiring (5s)");
+    add_time("--max-time", how.max_time, "end the job if it runs longer than this (no limit)");
+    add_time("--kill-after", how.kill_after, "the time from SIGTERM to SIGKILL if redlock ends the job (5s)");
     run->add_option("--metrics-file", how.metrics_file, "record the run in this textfile for node_exporter")
         ->type_name("FILE");
     run->footer(run_footer);

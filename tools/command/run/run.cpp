@@ -145,14 +145,14 @@ Exit lock_and_run(redlock::Redlock& locks, const RunSettings& how, bool is_verbo
     }();
     // A slow disk must not delay the supervisor. If no thread can be started, wait() writes.
     const auto written = std::async([&, record] { write_metrics(how, record, notices); });
-    const std::optional<Exit> exit = supervisor.wait();
+    const Exit exit = supervisor.wait();
     record.ran = Clock::now() - acquired_at;
     const auto rest = std::chrono::ceil<std::chrono::milliseconds>(acquired_at + how.hold - Clock::now());
     supervisor.has_started() ? release(locks, lock, how, rest, notices)
                              : release_without_hold(locks, lock, how, notices);
     written.wait();
-    if (!exit) return finish(Outcome::lost, {.status = lock_lost, .has_lost_lock = true});
-    return finish(exit->status == 0 ? Outcome::succeeded : Outcome::job_failed, *exit);
+    if (exit.was_cut_short && exit.status == lock_lost) return finish(Outcome::lost, exit);
+    return finish(exit.status == 0 ? Outcome::succeeded : Outcome::job_failed, exit);
 }
 
 }  // namespace
@@ -184,7 +184,7 @@ int run(const Settings& settings, const RunSettings& how) {
             }
         });
         if (exit.signal != 0) die_of(exit.signal);
-        if (exit.has_lost_lock) terminal.restore();
+        if (exit.was_cut_short) terminal.restore();
         return exit.status;
     } catch (const std::exception& error) {
         return report_error(error, how, record).status;

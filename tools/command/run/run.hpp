@@ -19,6 +19,7 @@ struct RunSettings {
     std::chrono::milliseconds hold{0};
     std::chrono::milliseconds stop_time{0};
     std::chrono::milliseconds kill_after{5'000};
+    std::chrono::milliseconds max_time{0};  ///< 0: no limit
     bool is_shared = false;
     std::size_t permits = 0;  ///< 0: an ordinary lock
     int conflict_status = 1;

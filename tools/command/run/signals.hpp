@@ -17,9 +17,9 @@ inline constexpr Clock::time_point never = Clock::time_point::max();
 
 /// How a process ended.
 struct Exit {
-    int status = 0;  ///< as a shell reports it
-    int signal = 0;  ///< the signal that killed the process, or 0
-    bool has_lost_lock = false;
+    int status = 0;              ///< as a shell reports it
+    int signal = 0;              ///< the signal that killed the process, or 0
+    bool was_cut_short = false;  ///< we ended the job, because of its lock or its --max-time
 
     [[nodiscard]] static Exit by_signal(int signal) noexcept { return {128 + signal, signal}; }
 };

@@ -70,14 +70,14 @@ Supervisor::Supervisor(const redlock::Lock& lock, const RunSettings& how, const 
       notices_{notices},
       job_{how.job, variables_for(lock), front.signals, how.is_single_child} {}
 
-std::optional<Exit> Supervisor::wait() try {
+Exit Supervisor::wait() try {
     await_command();
     if (job_.exit()) await_cleanup(job_.exit()->signal);
     if (front_.is_dead()) end_without_front();
     const bool must_stop = expiring_.stop_requested() && has_children();
-    if (lock_.owns_lock() && !must_stop) return job_.exit();
-    end_for_loss();
-    return std::nullopt;
+    if (!lock_.owns_lock() || must_stop) return end_for_loss();
+    if (Clock::now() >= limit_ && has_children()) return end_at_limit();
+    return job_.exit().value();
 } catch (...) {
     job_.signal_all(SIGKILL);  // the exception will release the lock
     throw;
@@ -107,7 +107,7 @@ void Supervisor::await_command() {
         if (job_.was_stopped() && !std::exchange(has_warned, true)) {
             notices_.add("the command is stopped; the lock " + how_.quoted_names() + " stays held");
         }
-        step();
+        step(limit_);
     }
     if (job_.exec_error() != 0) notices_.add(exec_failure(how_, job_.exec_error()));
 }
@@ -161,19 +161,28 @@ void Supervisor::end_without_front() {
     while (has_children() && lock_.owns_lock()) step();
 }
 
-void Supervisor::end_for_loss() {
+Exit Supervisor::end_for_loss() {
     const bool is_early = lock_.owns_lock();
     const std::string lost =
         "the lock " + how_.quoted_names() +
         (is_early ? " could not be renewed, and expires within --stop-time: " : " is lost: ");
+    has_children() ? end_job(lost) : notices_.add(lost + "the command may have finished without it");
+    return {.status = lock_lost, .was_cut_short = true};
+}
+
+Exit Supervisor::end_at_limit() {
+    end_job("the job for " + how_.quoted_names() + " has reached --max-time: ");
+    if (!lock_.owns_lock()) return end_for_loss();
+    return {.status = out_of_time, .was_cut_short = true};
+}
+
+void Supervisor::end_job(const std::string& reason) {
     const auto still_runs = [this](const std::string& why) {
         return cannot_end(why) + (lock_.owns_lock() ? ", and may outlast the lock" : ", without the lock");
     };
-    if (!has_children()) return notices_.add(lost + "the command may have finished without it");
-
     const auto forbidden = job_.signal_all(SIGTERM);
     job_.signal_all(SIGCONT);
-    notices_.add(lost + (forbidden ? still_runs(no_permission(*forbidden)) : "ending the command"));
+    notices_.add(reason + (forbidden ? still_runs(no_permission(*forbidden)) : "ending the command"));
     const auto deadline = Clock::now() + how_.kill_after;
     while (has_children() && !front_.is_dead() && Clock::now() < deadline) step(deadline);
 

@@ -20,8 +20,8 @@ class Supervisor {
     /// Starts the job.
     Supervisor(const redlock::Lock& lock, const RunSettings& how, const Front& front, Notices& notices);
 
-    /// Waits for the job. Returns how the command ended, or nothing if the lock was lost or expiring.
-    [[nodiscard]] std::optional<Exit> wait();
+    /// Waits for the job. Returns how the command ended, unless we cut it short.
+    [[nodiscard]] Exit wait();
     /// Returns false if the command could not be started. Call it after wait().
     [[nodiscard]] bool has_started() const noexcept { return job_.exec_error() == 0; }
 
@@ -29,7 +29,7 @@ class Supervisor {
     /// Waits for one event, forwards signals and reaps children.
     void step(Clock::time_point deadline = never);
     [[nodiscard]] bool may_run() const {
-        return lock_.owns_lock() && !expiring_.stop_requested() && !front_.is_dead();
+        return lock_.owns_lock() && !expiring_.stop_requested() && !front_.is_dead() && Clock::now() < limit_;
     }
 
     void await_command();
@@ -39,7 +39,10 @@ class Supervisor {
     [[nodiscard]] std::optional<Process> await_handlers(int signal, std::chrono::milliseconds time);
     void end_without_front();
     /// Ends the job because the lock is lost, or has less than --stop-time left.
-    void end_for_loss();
+    [[nodiscard]] Exit end_for_loss();
+    [[nodiscard]] Exit end_at_limit();
+    /// Sends SIGTERM, and SIGKILL after --kill-after. Returns when the lock may be released.
+    void end_job(const std::string& reason);
     /// Kills the job. Returns why a part of it survived.
     [[nodiscard]] std::optional<std::string> kill_job();
 
@@ -51,6 +54,7 @@ class Supervisor {
     const std::stop_token expiring_{lock_.expiring(how_.stop_time)};
     const std::stop_callback<void (*)()> on_expiring_{expiring_, Signals::wake};
     Job job_;
+    const Clock::time_point limit_ = how_.max_time.count() == 0 ? never : Clock::now() + how_.max_time;
     bool has_stopped_job_ = false;
     int end_request_ = 0;  ///< the last signal that asked us to end, or 0
 };

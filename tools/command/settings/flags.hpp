@@ -21,7 +21,7 @@ inline const CLI::Validator time_in_seconds{
         const auto seconds = seconds_in(text);
         if (!seconds) {
             return redlock::detail::printable(redlock::detail::in_quotes(text)) +
-                   " is not a time; write it like 500ms, 1.5s, 1m30s, 2h or 1d";
+                   redlock::detail::settings::not_a_time;
         }
         std::ostringstream number;
         number << std::setprecision(15) << *seconds;
@@ -57,16 +57,44 @@ inline std::vector<std::string> unmarked(std::vector<std::string> words) {
     return words;
 }
 
+/// Adds the flags that a variable can replace; see Sources.
+inline void add_sources(CLI::App& app, redlock::detail::settings::Sources& sources) {
+    const auto add = [&](const char* flag, const std::string& type, const char* help) {
+        const auto keep = [&sources, flag, type](const std::string& text) {
+            // A script may pass an empty text for a flag that it does not need. But a WORD can be empty.
+            if (!text.empty() || type == "WORD") sources.flags[flag] = text;
+        };
+        return app.add_option_function<std::string>(flag, keep, help)->type_name(type);
+    };
+    add("--nodes", "URI,URI,...", "the nodes");
+    add("--nodes-file", "FILE", "a file with their URIs (/etc/redlock/nodes)");
+    add("--user", "NAME", "log in as this user");
+    add("--password-file", "FILE", "its first line is the password; or set REDLOCK_PASSWORD");
+    app.add_option_function<std::string>(
+           "--quarantine",
+           [&sources](const std::string& seconds) {  // a negative time means none
+               sources.flags["--quarantine"] = seconds_in(seconds) < 0 ? "" : seconds;
+           },
+           "how long a restarted node does not vote; needed for sentinels and clusters")
+        ->transform(time_in_seconds)
+        ->type_name("TIME");
+    add("--ca", "FILE", "the CAs that sign the nodes' certificates, for rediss://");
+    CLI::Option* cert = add("--cert", "FILE", "our certificate");
+    cert->needs(add("--key", "FILE", "its key")->needs(cert));
+    add("--server-name", "NAME", "the name in the nodes' certificates");
+    add("--fence-ttl", "TIME", "how long the nodes keep an unused fencing counter (1d)")
+        ->transform(time_in_seconds);
+    add("--fence-suffix", "WORD", "ends the key of a fencing counter (redlock-fence)");
+    add("--queue-suffix", "WORD", "ends the key of a queue of waiters (redlock-queue)");
+    add("--meta-prefix", "WORD", "starts the two keys that describe a node (redlock-)");
+    for (CLI::Option* option : app.get_options()) {
+        if (option->get_expected_min() > 0)
+            option->group("Settings, or variables such as REDLOCK_NODES and REDLOCK_FENCE_TTL");
+    }
+}
+
 inline void add_settings(CLI::App& app, Settings& all) {
-    app.add_option("--nodes", all.nodes, "comma-separated URIs; or the variable REDLOCK_NODES")
-        ->type_name("URI,URI,...");
-    app.add_option("--nodes-file", all.nodes_file,
-                   "a file with the URIs; or REDLOCK_NODES_FILE (/etc/redlock/nodes)")
-        ->type_name("FILE");
-    app.add_option("--user", all.user, "log in as this user; or REDLOCK_USER")->type_name("NAME");
-    app.add_option("--password-file", all.password_file,
-                   "its first line is the password; or REDLOCK_PASSWORD")
-        ->type_name("FILE");
+    add_sources(app, all.sources);
     app.add_option("--node-timeout", all.node_timeout_s, "how long a node may take to answer (500ms)")
         ->transform(time_in_seconds)
         ->type_name("TIME");
@@ -74,27 +102,6 @@ inline void add_settings(CLI::App& app, Settings& all) {
                    "how long connecting and logging in may take (1s)")
         ->transform(time_in_seconds)
         ->type_name("TIME");
-    app.add_option("--quarantine", all.quarantine_s,
-                   "how long a restarted node does not vote; needed for sentinels and clusters")
-        ->transform(time_in_seconds)
-        ->type_name("TIME");
-    app.add_option("--ca", all.ca, "the CAs that sign the nodes' certificates, for rediss://")
-        ->type_name("FILE");
-    auto* cert = app.add_option("--cert", all.cert, "our certificate")->type_name("FILE");
-    auto* key = app.add_option("--key", all.key, "its key")->type_name("FILE");
-    cert->needs(key);
-    key->needs(cert);
-    app.add_option("--server-name", all.server_name, "the name in the nodes' certificates")
-        ->type_name("NAME");
-    app.add_option("--fence-ttl", all.fence_ttl_s, "how long the nodes keep an unused fencing counter (1d)")
-        ->transform(time_in_seconds)
-        ->type_name("TIME");
-    app.add_option("--fence-suffix", all.fence_suffix, "ends the key of a fencing counter (redlock-fence)")
-        ->type_name("WORD");
-    app.add_option("--queue-suffix", all.queue_suffix, "ends the key of a queue of waiters (redlock-queue)")
-        ->type_name("WORD");
-    app.add_option("--meta-prefix", all.meta_prefix, "starts the two keys that describe a node (redlock-)")
-        ->type_name("WORD");
     for (CLI::Option* option : app.get_options()) {
         if (option->get_expected_min() > 0)
             option->transform([](const std::string& word) { return unmarked({word}).front(); });

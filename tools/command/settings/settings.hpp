@@ -2,19 +2,20 @@
 // Settings for the nodes, from the command line, the environment and files.
 #pragma once
 
-#include <chrono>
 #include <exception>
-#include <optional>
 #include <string>
 #include <string_view>
 
+#include <redlock/detail/settings/durations.hpp>
+#include <redlock/detail/settings/sources.hpp>
 #include <redlock/endpoint.hpp>
 #include <redlock/options.hpp>
 #include <redlock/redlock.hpp>
 
 namespace command {
 
-/// Exit statuses of all subcommands. They match those of env(1) and timeout(1).
+/// Exit statuses of all subcommands. From 124 on, they match those of env(1) and timeout(1).
+inline constexpr int out_of_time = 123;     ///< the job was ended at --max-time
 inline constexpr int lock_lost = 124;       ///< the job was ended because its lock was lost
 inline constexpr int failed = 125;          ///< redlock itself failed
 inline constexpr int cannot_execute = 126;  ///< the command exists but cannot be run
@@ -22,35 +23,17 @@ inline constexpr int not_found = 127;       ///< the command does not exist
 
 /// Options that all subcommands share.
 struct Settings {
-    std::string nodes{};       ///< comma-separated URIs
-    std::string nodes_file{};  ///< or a file that lists them
-    std::string user{};
-    std::string password_file{};
-    std::string ca{};
-    std::string cert{};
-    std::string key{};
-    std::string server_name{};
+    redlock::detail::settings::Sources sources{};  ///< the flags that have a variable
     double node_timeout_s = 0.5;
-    double quarantine_s = -1;  ///< negative if not set
-    int verbosity = 0;
-    std::string fence_suffix = redlock::Options::defaults().fence_suffix;
-    std::string queue_suffix = redlock::Options::defaults().queue_suffix;
-    std::string meta_prefix = redlock::Options::defaults().meta_prefix;
     double connect_timeout_s = 1;
-    double fence_ttl_s = std::chrono::duration<double>{redlock::Options::defaults().fence_ttl}.count();
+    int verbosity = 0;
 
     /// Returns true if a person reads standard error. Hints depend on that, because cron mails all output.
     [[nodiscard]] bool is_verbose() const;
 };
 
-/// Reads "500ms", "90sec", "1m30s" or "1d". A number alone means seconds, as with flock(1).
-[[nodiscard]] std::optional<double> seconds_in(std::string_view time);
-
-/// Throws std::invalid_argument, which names the flag, if the time is negative or more than ten years.
-[[nodiscard]] std::chrono::milliseconds milliseconds_of(double seconds, std::string_view flag = {});
-
-/// Returns the owner name for this process's locks: "host:pid".
-[[nodiscard]] std::string owner_of_this_process();
+using redlock::detail::settings::milliseconds_of;
+using redlock::detail::settings::seconds_in;
 
 /// The two halves of connect(). They start no thread. Call each once, because a file may be a pipe.
 [[nodiscard]] redlock::Endpoints nodes_of(const Settings& settings);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The definitions of BasicMutex and BasicSharedMutex. Included at the end of mutex.hpp.
+// The definitions of the mutexes. Included at the end of mutex.hpp.
 #pragma once
 
 #include <algorithm>
@@ -268,6 +268,51 @@ void BasicMutex<Transport, Clock>::unlock() noexcept {
         lock ? holders->remove(resources_) : holders->on_stray_unlock(resources_, /*reads=*/false);
     }
     if (lock) occupancy_->leave();
+}
+
+template <class Transport, class Clock>
+BasicRecursiveMutex<Transport, Clock>::BasicRecursiveMutex(BasicRedlock<Transport, Clock>& locks,
+                                                           Resources resources, LockOptions how)
+    : Base{locks, std::move(resources), std::move(how)} {}
+
+template <class Transport, class Clock>
+void BasicRecursiveMutex<Transport, Clock>::lock() {
+    is_held_here() ? nest().value() : Base::lock();
+}
+
+template <class Transport, class Clock>
+void BasicRecursiveMutex<Transport, Clock>::unlock() noexcept {
+    if (!is_held_here()) {
+        if (const detail::MutexHolders* const holders = this->occupancy_->holders())
+            holders->on_stray_unlock(this->resources_, /*reads=*/false);
+    } else if (nested_ > 0) {
+        --nested_;
+    } else {
+        Base::unlock();
+    }
+}
+
+/// A forked child holds nothing.
+template <class Transport, class Clock>
+bool BasicRecursiveMutex<Transport, Clock>::is_held_here() const {
+    return !this->occupancy_->is_forked() && this->occupancy_->is_written_by_this_thread();
+}
+
+template <class Transport, class Clock>
+Result<void> BasicRecursiveMutex<Transport, Clock>::nest() {
+    if (!held().owns_lock()) {
+        return Failure{errc::lost, detail::in_quotes(this->resources_.names()) +
+                                       ": this thread holds the RecursiveMutex, but its lease has ended"};
+    }
+    ++nested_;
+    return {};
+}
+
+template <class Transport, class Clock>
+bool BasicRecursiveMutex<Transport, Clock>::try_nest() {
+    const Result<void> nested = nest();
+    this->occupancy_->set_last_failure(nested ? std::nullopt : std::optional{nested.error()});
+    return nested.has_value();
 }
 
 template <class Transport, class Clock>

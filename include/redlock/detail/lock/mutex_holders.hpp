@@ -120,10 +120,9 @@ class MutexHolders final : public Counted {
     void report_wait(Hold& hold) const noexcept {
         if (std::exchange(hold.is_reported, true)) return;
         events_->post_misuse(MisuseEvent::Kind::waits_for_itself, [&] {
-            return joined(
-                {"a thread waits for ", in_quotes(hold.mutex->names()[hold.index]),
-                 ", which it already holds through a Mutex; fix: lock it only once, because a Mutex "
-                 "is not recursive"});
+            return joined({"a thread waits for ", in_quotes(hold.mutex->names()[hold.index]),
+                           ", which it already holds through a Mutex; fix: lock it only once, or use one "
+                           "RecursiveMutex for both"});
         });
     }
 

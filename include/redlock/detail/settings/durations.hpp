@@ -1,23 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads times such as 500ms, 1m30s and 2 days.
+#pragma once
+
 #include <array>
 #include <cctype>
+#include <chrono>
 #include <cmath>
+#include <cstddef>
+#include <cstdio>
 #include <cstdlib>
 #include <limits>
-#include <sstream>
+#include <optional>
 #include <stdexcept>
+#include <string>
+#include <string_view>
 #include <utility>
 
-#include <redlock/detail/api/shown_uri.hpp>
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/uri.hpp"
+#include "redlock/detail/settings/input.hpp"
 
-#include "settings/input.hpp"
-#include "settings/settings.hpp"
+namespace redlock { inline namespace v0_6 { namespace detail::settings {
 
-namespace command {
-namespace {
-
-std::optional<double> seconds_per(std::string_view unit) {
+[[nodiscard]] inline std::optional<double> seconds_per(std::string_view unit) {
     constexpr std::array<std::pair<std::string_view, double>, 6> units{{
         {" ms msec msecs millisecond milliseconds ", 0.001},
         {" s sec secs second seconds ", 1},
@@ -28,16 +33,27 @@ std::optional<double> seconds_per(std::string_view unit) {
     }};
     if (unit.find(' ') != npos) return std::nullopt;
     for (const auto& [names, seconds] : units) {
-        if (names.find(redlock::detail::joined({" ", unit, " "})) != npos) return seconds;
+        if (names.find(joined({" ", unit, " "})) != npos) return seconds;
     }
     return std::nullopt;
 }
 
-}  // namespace
+/// strtod() follows the program's locale, but all clients must read a time alike. Returns nothing if the text
+/// has a decimal point other than '.'.
+[[nodiscard]] inline std::optional<std::string> for_strtod(std::string_view text) {
+    std::array<char, 16> half{};
+    const auto size = static_cast<std::size_t>(std::snprintf(half.data(), half.size(), "%.1f", 0.5));
+    const std::string_view point{&half[1], size - 2};
+    if (point != "." && text.find(point) != npos) return std::nullopt;
+    std::string local;
+    for (const char& c : text) local.append(c == '.' ? point : std::string_view{&c, 1});
+    return local;
+}
 
-std::optional<double> seconds_in(std::string_view time) {
-    std::string text{trimmed(time)};
-    redlock::detail::to_lower(text);
+/// Reads "500ms", "90sec", "1m30s" or "1d". A number alone means seconds, as with flock(1).
+[[nodiscard]] inline std::optional<double> seconds_in(std::string_view time) {
+    std::string text = for_strtod(trimmed(time)).value_or("");
+    to_lower(text);
     for (std::size_t at = text.size(); at-- > 1;) {  // 1_000 and 1'000
         const bool precedes_digit = std::isdigit(static_cast<unsigned char>(text[at + 1])) != 0;
         if ((text[at] == '_' || text[at] == '\'') && precedes_digit) text.erase(at, 1);
@@ -64,15 +80,18 @@ std::optional<double> seconds_in(std::string_view time) {
     return sum;
 }
 
-std::chrono::milliseconds milliseconds_of(double seconds, std::string_view flag) {
+/// The end of the message for a text that seconds_in() refuses.
+inline constexpr const char* not_a_time = " is not a time; write it like 500ms, 1.5s, 1m30s, 2h or 1d";
+
+/// Throws std::invalid_argument, which names the source, if the time is negative or more than ten years.
+[[nodiscard]] inline std::chrono::milliseconds milliseconds_of(double seconds, std::string_view source = {}) {
     constexpr double longest_s = 10.0 * 365 * 24 * 3600;
     if (!(seconds >= 0 && seconds <= longest_s)) {
-        std::ostringstream text;
-        text << flag << (flag.empty() ? "" : ": ") << "a time is from 0 to ten years, not " << seconds
-             << " s";
-        throw std::invalid_argument{text.str()};
+        throw std::invalid_argument{
+            joined({source, source.empty() ? "" : ": ", "a time is from 0 to ten years, but this one is ",
+                    seconds < 0 ? "negative" : "longer"})};
     }
     return std::chrono::round<std::chrono::milliseconds>(std::chrono::duration<double>{seconds});
 }
 
-}  // namespace command
+}}}  // namespace redlock::detail::settings

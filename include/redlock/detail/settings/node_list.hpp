@@ -1,43 +1,45 @@
 // SPDX-License-Identifier: Apache-2.0
-// Finds and reads the list of nodes.
-#include <unistd.h>
+// Reads a list of nodes, in the forms in which people write one.
+#pragma once
 
 #include <algorithm>
-#include <cerrno>
+#include <cstddef>
 #include <optional>
 #include <stdexcept>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include <redlock/detail/api/shown_uri.hpp>
-#include <redlock/detail/base/uri.hpp>
+#include "redlock/detail/base/system_errors.hpp"
+#include "redlock/detail/base/uri.hpp"
+#include "redlock/detail/settings/input.hpp"
+#include "redlock/endpoint.hpp"
 
-#include "settings/input.hpp"
-#include "settings/settings.hpp"
+namespace redlock { inline namespace v0_6 { namespace detail::settings {
 
-namespace command {
-namespace {
+inline constexpr std::size_t nodes_max = 1000;
+inline constexpr std::string_view decimal_digits = "0123456789";
 
-constexpr std::size_t nodes_max = 1000;
-constexpr std::string_view decimal_digits = "0123456789";
+[[nodiscard]] inline bool contains(std::string_view text, std::string_view part) {
+    return text.find(part) != npos;
+}
 
-bool contains(std::string_view text, std::string_view part) { return text.find(part) != npos; }
-
-std::string lower_case(std::string_view text) {
+[[nodiscard]] inline std::string lower_case(std::string_view text) {
     std::string lower{text};
-    redlock::detail::to_lower(lower);
+    to_lower(lower);
     return lower;
 }
 
-std::string_view first_word(std::string_view text) { return text.substr(0, text.find_first_of(" \t\n")); }
+[[nodiscard]] inline std::string_view first_word(std::string_view text) {
+    return text.substr(0, text.find_first_of(" \t\n"));
+}
 
-bool is_number(std::string_view text) {
+[[nodiscard]] inline bool is_number(std::string_view text) {
     return !text.empty() && text.find_first_not_of(decimal_digits) == npos;
 }
 
 /// Accepts host:port, localhost and IPv4 addresses. Any other lone word could be a heading.
-bool is_address(std::string_view word) {
+[[nodiscard]] inline bool is_address(std::string_view word) {
     if (word.find_first_of("/@=") != npos) return false;
     const std::size_t colon = word.rfind(':');
     if (colon != word.find(':') && !word.starts_with('[')) return false;
@@ -47,7 +49,7 @@ bool is_address(std::string_view word) {
 }
 
 /// Counts the words of a comment that look like nodes.
-std::size_t count_nodes(std::string_view comment) {
+[[nodiscard]] inline std::size_t count_nodes(std::string_view comment) {
     std::size_t count = 0;
     while (!comment.empty()) {
         const std::string_view word = comment.substr(0, comment.find_first_of("#; \t"));
@@ -57,17 +59,17 @@ std::size_t count_nodes(std::string_view comment) {
     return count;
 }
 
-bool starts_with_ipv6(std::string_view text) {
+[[nodiscard]] inline bool starts_with_ipv6(std::string_view text) {
     const std::size_t end = text.find_first_not_of(":.0123456789abcdefABCDEF", 1);
     return text.starts_with('[') && end != npos && text.substr(end).starts_with("]:");
 }
 
-bool is_bullet(std::string_view word) {
+[[nodiscard]] inline bool is_bullet(std::string_view word) {
     return word == "-" || word == "*" || (word.ends_with('.') && is_number(word.substr(0, word.size() - 1)));
 }
 
 /// Removes `nodes:`, `"nodes":` or `nodes =` from the front. Other keys may list other servers.
-bool take_key(std::string_view& text) {
+[[nodiscard]] inline bool take_key(std::string_view& text) {
     std::string_view rest = text;
     auto name = take_quoted(rest);
     if (!name) {
@@ -84,11 +86,11 @@ bool take_key(std::string_view& text) {
 }
 
 /// Returns the unquoted URI at the front. A password may contain semicolons, quotes and brackets.
-std::string_view first_uri(std::string_view text, bool is_in_brackets) {
+[[nodiscard]] inline std::string_view first_uri(std::string_view text, bool is_in_brackets) {
     std::string_view uri = text.substr(0, text.find_first_of(", \t\n"));
     const std::size_t slashes = uri.find("://");
-    const bool is_cluster = redlock::detail::is_cluster_uri(uri);
-    if (redlock::detail::has_seeds(uri)) {
+    const bool is_cluster = is_cluster_uri(uri);
+    if (has_seeds(uri)) {
         std::size_t name = text.find_first_of("/#", slashes + 3);
         while (name != npos && text[name] == '#') name = text.find_first_of("/#", text.find('\n', name));
         if (name != npos && text[name - 1] != ':') uri = text.substr(0, text.find_first_of(", \t\n", name));
@@ -113,7 +115,7 @@ std::string_view first_uri(std::string_view text, bool is_in_brackets) {
 }
 
 /// The seeds of one URI may be on several lines, with comment lines between them.
-std::string on_one_line(std::string_view uri) {
+[[nodiscard]] inline std::string on_one_line(std::string_view uri) {
     std::string joined;
     while (!uri.empty()) {
         const std::string_view line = first_line(uri);
@@ -131,7 +133,7 @@ class NodesParser {
    public:
     NodesParser(const Input& input, bool is_file) : input_{input}, allows_spare_commas_{is_file} {}
 
-    [[nodiscard]] redlock::Endpoints parse() && {
+    [[nodiscard]] Endpoints parse() && {
         const std::string_view text = input_.text;
         if (const std::size_t nul = text.find('\0'); nul != npos) {
             throw input_.error(text.substr(nul), "this is not text in UTF-8 or UTF-16");
@@ -284,9 +286,9 @@ class NodesParser {
         try {
             nodes_.emplace_back(has_scheme ? uri : "redis://" + uri);
         } catch (const std::invalid_argument& error) {
-            throw input_.error(start, message_of(error));
+            throw input_.error(start, std::string{words_for(error)});
         }
-        const redlock::Endpoint& node = nodes_.back();
+        const Endpoint& node = nodes_.back();
         if (contains(node.display(), ";password=") || contains(node.display(), "&password=")) {
             throw input_.error(start,
                                "the password goes before the path, as in unix://:PASSWORD@/run/redis.sock");
@@ -302,56 +304,14 @@ class NodesParser {
 
     const Input& input_;
     bool allows_spare_commas_;
-    std::vector<redlock::Endpoint> nodes_;
+    std::vector<Endpoint> nodes_;
     std::optional<bool> has_schemes_;
 };
 
-redlock::Endpoints nodes_in(const std::string& source, const std::string& bytes, bool is_file) {
+[[nodiscard]] inline Endpoints nodes_in(const std::string& source, const std::string& bytes, bool is_file) {
     if (bytes.size() > file_size_max) throw std::invalid_argument{source + " is larger than 1 MiB"};
     const Input input{source, decoded(bytes)};
     return NodesParser{input, is_file}.parse();
 }
 
-redlock::Endpoints nodes_in_file(const std::string& source, const std::string& path) {
-    return nodes_in(source + ": '" + path + "'", read_file(source, path), true);
-}
-
-redlock::Endpoints nodes_in_value(const std::string& source, const std::string& text,
-                                  const char* file_source) try {
-    return nodes_in(source, text, false);
-} catch (const std::invalid_argument&) {
-    if (!is_regular_file(text)) throw;
-    throw std::invalid_argument{source + " takes URIs; for a file, use " + file_source};
-}
-
-/// Everybody on the machine sees the command lines of all processes.
-redlock::Endpoints nodes_in_flag(const std::string& text) {
-    redlock::Endpoints nodes = nodes_in_value("--nodes", text, "--nodes-file");
-    for (const redlock::Endpoint& node : nodes.list()) {
-        if (node.password().empty()) continue;
-        throw std::invalid_argument{"--nodes: the URI of " + node.display() +
-                                    " has a password, which ps(1) shows to everybody; use --password-file, "
-                                    "--nodes-file, or the variables REDLOCK_PASSWORD or REDLOCK_NODES"};
-    }
-    return nodes;
-}
-
-}  // namespace
-
-redlock::Endpoints nodes_of(const Settings& settings) {
-    if (!settings.nodes.empty()) return nodes_in_flag(settings.nodes);
-    if (!settings.nodes_file.empty()) return nodes_in_file("--nodes-file", settings.nodes_file);
-    if (const std::string text = from_environment("REDLOCK_NODES"); !text.empty())
-        return nodes_in_value("REDLOCK_NODES", text, "REDLOCK_NODES_FILE");
-    if (const std::string path = from_environment("REDLOCK_NODES_FILE"); !path.empty()) {
-        return nodes_in_file("REDLOCK_NODES_FILE", std::string{trimmed(path)});
-    }
-    const std::string path = "/etc/redlock/nodes";
-    if (::access(path.c_str(), F_OK) == 0 || errno != ENOENT)
-        return nodes_in_file("the default nodes file", path);
-    throw std::invalid_argument{
-        "no nodes: name them with --nodes, --nodes-file, REDLOCK_NODES or REDLOCK_NODES_FILE, or in " + path +
-        ", as in redis://10.0.0.1,redis://10.0.0.2,redis://10.0.0.3"};
-}
-
-}  // namespace command
+}}}  // namespace redlock::detail::settings

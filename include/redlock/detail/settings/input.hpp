@@ -1,26 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "settings/input.hpp"
+// Reads files and values as editors, shells and secret stores write them.
+#pragma once
 
 #include <sys/stat.h>
 
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <cstddef>
 #include <cstdio>
-#include <cstdlib>
 #include <memory>
+#include <optional>
+#include <stdexcept>
+#include <string>
+#include <string_view>
 #include <utility>
 
-#include <redlock/detail/base/system_errors.hpp>
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/system_errors.hpp"
+#include "redlock/version.hpp"
 
-namespace command {
-namespace {
+namespace redlock { inline namespace v0_6 { namespace detail::settings {
 
-constexpr std::array<std::string_view, 9> spaces{" ",      "\t",     "\n",     "\r",    "\u00A0",
-                                                 "\u200B", "\u202F", "\u3000", "\uFEFF"};
+inline constexpr std::size_t npos = std::string_view::npos;
+inline constexpr std::size_t file_size_max = 1U << 20U;
+
+inline constexpr std::array<std::string_view, 9> spaces{" ",      "\t",     "\n",     "\r",    "\u00A0",
+                                                        "\u200B", "\u202F", "\u3000", "\uFEFF"};
 
 /// People give the secret itself in place of its file. So the value is shown only if it or its folder exists.
-std::runtime_error unreadable(const std::string& source, const std::string& path, int error) {
+[[nodiscard]] inline std::runtime_error unreadable(const std::string& source, const std::string& path,
+                                                   int error) {
     const auto is_known = [](const std::string& name) {
         struct stat status {};
         return ::stat(name.c_str(), &status) == 0 || errno == EACCES;
@@ -28,31 +38,30 @@ std::runtime_error unreadable(const std::string& source, const std::string& path
     if (!is_known(path) && !is_known(path.substr(0, path.rfind('/')))) {
         return std::runtime_error{source + ": no such file"};
     }
-    return std::runtime_error{source + ": '" + path +
-                              "' cannot be read: " + redlock::detail::words_for_error(error)};
+    return std::runtime_error{source + ": '" + path + "' cannot be read: " + words_for_error(error)};
 }
 
 /// If the text is UTF-16, returns the index of the high byte within a code unit.
-std::optional<std::size_t> utf16_order(std::string_view bytes) {
+[[nodiscard]] inline std::optional<std::size_t> utf16_order(std::string_view bytes) {
     if (bytes.starts_with("\xFF\xFE")) return 1;
     if (bytes.starts_with("\xFE\xFF")) return 0;
     if (bytes.size() < 2 || (bytes[0] == '\0') == (bytes[1] == '\0')) return std::nullopt;
     return bytes[0] == '\0' ? 0 : 1;
 }
 
-unsigned unit_at(std::string_view bytes, std::size_t at, std::size_t high) {
+[[nodiscard]] inline unsigned unit_at(std::string_view bytes, std::size_t at, std::size_t high) {
     if (at + 1 >= bytes.size()) return 0;
     return static_cast<unsigned char>(bytes[at + high]) * 256U +
            static_cast<unsigned char>(bytes[at + 1 - high]);
 }
 
-bool ends_line(std::string_view bytes) {
+[[nodiscard]] inline bool ends_line(std::string_view bytes) {
     const auto high = utf16_order(bytes);
     if (!high) return bytes.ends_with('\n');
     return bytes.size() % 2 == 0 && unit_at(bytes, bytes.size() - 2, *high) == '\n';
 }
 
-std::string from_utf16(std::string_view bytes, std::size_t high) {
+[[nodiscard]] inline std::string from_utf16(std::string_view bytes, std::size_t high) {
     constexpr std::array<unsigned, 4> leading_bits{0x00, 0xC0, 0xE0, 0xF0};
     std::string text;
     for (std::size_t at = 0; at < bytes.size(); at += 2) {
@@ -70,29 +79,15 @@ std::string from_utf16(std::string_view bytes, std::size_t high) {
     return text;
 }
 
-/// Removes and returns the rest of an assignment. Quotes or a final backslash continue it on the next line.
-std::string_view take_value(std::string_view& text) {
-    const std::string_view whole = text;
-    if (text.starts_with('"') || text.starts_with('\'')) static_cast<void>(take_quoted(text));
-    while (first_line(text).ends_with('\\') && text.find('\n') != npos)
-        text.remove_prefix(text.find('\n') + 1);
-    text.remove_prefix(first_line(text).size());
-    return whole.substr(0, whole.size() - text.size());
-}
-
-}  // namespace
-
-std::string from_environment(const char* name) {
-    const char* value = std::getenv(name);
-    return value != nullptr ? value : "";
-}
-
-bool is_regular_file(const std::string& path) {
+[[nodiscard]] inline bool is_regular_file(const std::string& path) {
     struct stat status {};
     return ::stat(path.c_str(), &status) == 0 && S_ISREG(status.st_mode);
 }
 
-std::string read_file(const std::string& source, const std::string& path, bool first_line_only) {
+/// Reads at most file_size_max + 1 bytes. With `first_line_only`, the rest of a pipe stays unread. Errors
+/// begin with `source`, the flag or variable that named the file.
+[[nodiscard]] inline std::string read_file(const std::string& source, const std::string& path,
+                                           bool first_line_only = false) {
     const auto close = [](std::FILE* open) { static_cast<void>(std::fclose(open)); };
     const std::unique_ptr<std::FILE, decltype(close)> file{std::fopen(path.c_str(), "re"), close};
     if (!file) throw unreadable(source, path, errno);
@@ -108,7 +103,8 @@ std::string read_file(const std::string& source, const std::string& path, bool f
     return bytes;
 }
 
-std::string decoded(std::string_view bytes) {
+/// Converts UTF-16 to UTF-8 and line ends to '\n', and drops a byte-order mark. Broken UTF-16 yields a NUL.
+[[nodiscard]] inline std::string decoded(std::string_view bytes) {
     const auto high = utf16_order(bytes);
     const std::string utf8 = high ? from_utf16(bytes, *high) : std::string{bytes};
     std::string text;
@@ -118,23 +114,29 @@ std::string decoded(std::string_view bytes) {
     return text;
 }
 
-std::string_view trimmed_front(std::string_view text) {
+/// This and trimmed() drop white space, including the invisible characters that come with pasted text.
+[[nodiscard]] inline std::string_view trimmed_front(std::string_view text) {
     for (;;) {
-        const auto* space = std::ranges::find_if(spaces, [&](auto one) { return text.starts_with(one); });
+        const auto space = std::ranges::find_if(spaces, [&](auto one) { return text.starts_with(one); });
         if (space == spaces.end()) return text;
         text.remove_prefix(space->size());
     }
 }
 
-std::string_view trimmed(std::string_view text) {
+[[nodiscard]] inline std::string_view trimmed(std::string_view text) {
     for (;;) {
-        const auto* space = std::ranges::find_if(spaces, [&](auto one) { return text.ends_with(one); });
+        const auto space = std::ranges::find_if(spaces, [&](auto one) { return text.ends_with(one); });
         if (space == spaces.end()) return trimmed_front(text);
         text.remove_suffix(space->size());
     }
 }
 
-std::optional<std::string_view> take_quoted(std::string_view& text) {
+[[nodiscard]] inline std::string_view first_line(std::string_view text) {
+    return text.substr(0, text.find('\n'));
+}
+
+/// If `text` begins with a quoted string, removes that string and returns what is between its quotes.
+[[nodiscard]] inline std::optional<std::string_view> take_quoted(std::string_view& text) {
     constexpr std::array<std::pair<std::string_view, std::string_view>, 4> quotes{
         {{"\"", "\""}, {"'", "'"}, {"“", "”"}, {"‘", "’"}}};
     for (const auto& [open, close] : quotes) {
@@ -151,7 +153,8 @@ std::optional<std::string_view> take_quoted(std::string_view& text) {
     return std::nullopt;
 }
 
-std::optional<std::string_view> take_assignment(std::string_view& text) {
+/// If `text` begins with `NAME=` or `export NAME=`, removes that and returns the name.
+[[nodiscard]] inline std::optional<std::string_view> take_assignment(std::string_view& text) {
     std::string_view rest = text;
     const auto take = [&rest](std::string_view characters) {
         const std::string_view taken = rest.substr(0, rest.find_first_not_of(characters));
@@ -169,12 +172,52 @@ std::optional<std::string_view> take_assignment(std::string_view& text) {
     return name;
 }
 
-std::invalid_argument Input::error(std::string_view part, const std::string& cause) const {
-    const auto line = 1 + std::count(text.data(), part.data(), '\n');
-    return std::invalid_argument{source + ", line " + std::to_string(line) + ": " + cause};
+/// Removes and returns the rest of an assignment. Quotes or a final backslash continue it on the next line.
+[[nodiscard]] inline std::string_view take_value(std::string_view& text) {
+    const std::string_view whole = text;
+    if (text.starts_with('"') || text.starts_with('\'')) static_cast<void>(take_quoted(text));
+    while (first_line(text).ends_with('\\') && text.find('\n') != npos)
+        text.remove_prefix(text.find('\n') + 1);
+    text.remove_prefix(first_line(text).size());
+    return whole.substr(0, whole.size() - text.size());
 }
 
-std::optional<std::string_view> Input::variable(const std::string& name) const {
+/// Drops white space and quotes. The value of an assignment may also have a comment and escapes.
+[[nodiscard]] inline std::string unwrapped(std::string_view text, bool is_assigned) {
+    std::string_view rest = trimmed(text);
+    const bool has_escapes = is_assigned && rest.starts_with('"');
+    const auto inside = take_quoted(rest);
+    if (!inside || !(rest.empty() || (is_assigned && trimmed(rest).starts_with('#')))) {
+        return std::string{trimmed(is_assigned ? text.substr(0, text.find(" #")) : text)};
+    }
+    std::string plain;
+    for (rest = *inside; !rest.empty(); rest.remove_prefix(1)) {
+        if (has_escapes && rest.starts_with('\\') && rest.find_first_of("\"\\$`", 1) == 1)
+            rest.remove_prefix(1);
+        plain.push_back(rest.front());
+    }
+    return plain;
+}
+
+/// A decoded text that knows where it came from.
+struct Input {
+    std::string source;
+    std::string text;
+
+    /// Names the source and the line on which `part`, a view of `text`, begins.
+    [[nodiscard]] std::invalid_argument error(std::string_view part, const std::string& cause) const;
+
+    /// Treats the text as an environment file. Returns the variable's value with its quotes and comment.
+    /// Throws if the value is in doubt: if it is set twice, or if other lines are not assignments.
+    [[nodiscard]] std::optional<std::string_view> variable(const std::string& name) const;
+};
+
+inline std::invalid_argument Input::error(std::string_view part, const std::string& cause) const {
+    const auto line = 1 + std::count(text.data(), part.data(), '\n');
+    return std::invalid_argument{joined({source, ", line ", line, ": ", cause})};
+}
+
+inline std::optional<std::string_view> Input::variable(const std::string& name) const {
     std::optional<std::string_view> found;
     std::optional<std::string_view> stray;
     for (std::string_view rest = trimmed_front(text); !rest.empty(); rest = trimmed_front(rest)) {
@@ -195,4 +238,4 @@ std::optional<std::string_view> Input::variable(const std::string& name) const {
     return found;
 }
 
-}  // namespace command
+}}}  // namespace redlock::detail::settings

@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+// A whole service to copy. Run it on several machines: one instance works, and the others stand by.
+//
+//   REDLOCK_NODES=URI,URI,... REDLOCK_PASSWORD=... ORDERS_STORE=redis://:PASSWORD@host service
+//
+// It settles a batch of orders each second, which here means that it counts the batches in a Redis. That
+// server stands for your database. Link redlock::compiled (or redlock::redlock) and hiredis::hiredis.
+//
+// The exit status is 0 after SIGTERM or Ctrl-C, 2 if a setting is wrong, and 1 after any other failure. Let
+// your service manager restart it after a 1.
+
+#include <hiredis/hiredis.h>
+#include <signal.h>
+#include <sys/time.h>
+
+#include <chrono>
+#include <condition_variable>
+#include <cstdint>
+#include <cstdlib>
+#include <exception>
+#include <iostream>
+#include <memory>
+#include <mutex>
+#include <stdexcept>
+#include <stop_token>
+#include <string>
+#include <thread>
+
+#include <redlock/hiredis/fenced.hpp>
+#include <redlock/production.hpp>
+
+using namespace std::chrono_literals;
+
+namespace {
+
+/// The longest that one batch can take: three steps at the store, of a second each.
+constexpr auto batch_time = 3s;
+constexpr timeval store_timeout{.tv_sec = 1, .tv_usec = 0};
+
+/// Turns SIGTERM and Ctrl-C into a stop request. Call it before any thread starts. If you start other
+/// programs, unblock the signals for them.
+std::stop_token stop_on_signals() {
+    sigset_t signals{};
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGTERM);
+    sigaddset(&signals, SIGINT);
+    pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+    std::stop_source stop;
+    std::thread{[=]() mutable {
+        if (int number = 0; sigwait(&signals, &number) == 0) stop.request_stop();
+    }}.detach();
+    return stop.get_token();
+}
+
+/// Sleeps, but wakes up for a stop request.
+void pause(std::chrono::milliseconds time, const std::stop_token& stop) {
+    std::mutex mutex;
+    std::unique_lock lock{mutex};
+    std::condition_variable_any{}.wait_for(lock, stop, time, [] { return false; });
+}
+
+// ---- the store: replace it with your database (docs/guide/fencing.md) ------------------------------------
+
+using Connection = std::unique_ptr<redisContext, decltype(&redisFree)>;
+
+redlock::Endpoint store_from_environment() {
+    const char* uri = std::getenv("ORDERS_STORE");
+    if (uri == nullptr || *uri == '\0') throw std::invalid_argument{"set ORDERS_STORE to the URI of a Redis"};
+    redlock::Endpoint store{uri};
+    if (store.uses_tls() || !store.seeds().empty() || !store.user().empty() || store.db() != 0)
+        throw std::invalid_argument{"ORDERS_STORE takes only a host or a socket, and a password"};
+    return store;
+}
+
+Connection connect(const redlock::Endpoint& store) {
+    Connection redis{store.path().empty()
+                         ? redisConnectWithTimeout(store.host().c_str(), store.port(), store_timeout)
+                         : redisConnectUnixWithTimeout(store.path().c_str(), store_timeout),
+                     redisFree};
+    if (!redis || redis->err != 0 || redisSetTimeout(redis.get(), store_timeout) != REDIS_OK)
+        return {nullptr, redisFree};
+    // If this fails, the write says so.
+    if (!store.password().empty())
+        freeReplyObject(redisCommand(redis.get(), "AUTH %s", store.password().c_str()));
+    return redis;
+}
+
+/// The store refuses the write with errc::fenced if a later holder of the lock has written.
+redlock::Result<long long> settle_batch(const redlock::Endpoint& store, std::uint64_t fencing_token) {
+    const Connection redis = connect(store);
+    if (!redis) return redlock::Failure{redlock::errc::unreachable, "the store " + store.display()};
+    const auto reply = redlock::hiredis::fenced(*redis, "batches:fence", fencing_token, {"INCR", "batches"});
+    if (!reply) return reply.error();
+    return (*reply)->integer;
+}
+
+// ---- the service -----------------------------------------------------------------------------------------
+
+int serve(const redlock::Settings& settings, const redlock::Endpoint& store,
+          const std::stop_token& stop) try {
+    redlock::Redlock locks{settings.nodes, settings.options};
+
+    // The lock is released when this function returns, so a standby takes over at once.
+    const auto lock = locks.lock("orders/42", {.ttl = 10s,  // how soon it takes over after a crash
+                                               .wait = redlock::forever,
+                                               .renew = true,
+                                               .renew_limit = redlock::forever,
+                                               .stop = stop,
+                                               .wait_unreachable = 30s});
+    if (stop.stop_requested()) return 0;
+    const std::uint64_t token = lock.value().fencing_token();
+    std::cout << "holds the lock, fencing token " << token << std::endl;
+
+    // Begin a batch only if it can end before the lock does.
+    const std::stop_token expiring = lock->expiring(batch_time);
+    for (; !stop.stop_requested(); pause(1s, stop)) {
+        if (expiring.stop_requested()) throw std::runtime_error{"the lock is lost, or about to expire"};
+        // A paused process can be late even so. The fencing token stops its write.
+        const auto batch = settle_batch(store, token);
+        if (batch) {
+            std::cout << "settled batch " << *batch << std::endl;
+        } else if (batch.error() == redlock::errc::fenced) {
+            throw redlock::Error{batch.error()};
+        } else {  // a standby would fare no better
+            std::cerr << "a batch may have failed: " + batch.error().message() + '\n';
+        }
+    }
+    return 0;
+} catch (const std::exception& error) {
+    std::cerr << error.what() << '\n';
+    return 1;
+}
+
+}  // namespace
+
+int main() try {
+    const std::stop_token stop = stop_on_signals();
+    const auto settings = redlock::Settings::from_environment();
+    return serve(settings, store_from_environment(), stop);
+} catch (const std::exception& error) {
+    std::cerr << error.what() << '\n';
+    return 2;
+}
