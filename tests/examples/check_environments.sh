@@ -66,7 +66,7 @@ agree cannot 'no nodes: .*REDLOCK_NODES' "REDLOCK_PASSWORD=$secret"
 group=$(id -G | tr ' ' '\n' | grep -vxm 1 "$(id -g)") || group=$(($(id -g) + 1))
 cp -- "$service" "$redlock" "$(command -v id)" .
 if chgrp "$group" service redlock id 2>/dev/null && chmod g+s service redlock id && [[ $(./id -g) == "$group" ]]; then
-    service=./service redlock=./redlock agree cannot 'setgid .* reads neither REDLOCK_NODES' "${good[@]}"
+    service=./service redlock=./redlock agree cannot 'REDLOCK_NODES is ignored, .*setgid' "${good[@]}"
 else
     echo 'skipped: this user cannot make a setgid program'
 fi

@@ -49,6 +49,8 @@ template <class Locks>
     Settings found{settings::nodes_from(sources, "REDLOCK_NODES or REDLOCK_NODES_FILE"),
                    production_options()};
     Options& options = found.options;
+    if (const std::string why = settings::ignored_variable(); options.observer && !why.empty())
+        log_to_stderr(Level::warning, why);
     std::string cause = settings::add_settings<Locks>(options, sources, found.nodes, make_tls);
     if (options.observer)
         options.observer = combine_observers({options.observer, login_hint(std::move(cause))});

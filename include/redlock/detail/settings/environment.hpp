@@ -74,11 +74,8 @@ namespace redlock { inline namespace v0_6 { namespace detail::settings {
     const std::string path = "/etc/redlock/nodes";
     if (::access(path.c_str(), F_OK) == 0 || errno != ENOENT)
         return nodes_in_file({"the default nodes file", path});
-    if (is_privileged()) {
-        throw std::invalid_argument{"no nodes: name them in " + path +
-                                    ", because a program with setuid, setgid or file capabilities reads "
-                                    "neither REDLOCK_NODES nor any other variable"};
-    }
+    if (const std::string why = ignored_variable(); !why.empty())
+        throw std::invalid_argument{joined({"no nodes: name them in ", path, "; ", why})};
     throw std::invalid_argument{joined({"no nodes: name them with ", ways, ", or in ", path,
                                         ", as in redis://10.0.0.1,redis://10.0.0.2,redis://10.0.0.3"})};
 }

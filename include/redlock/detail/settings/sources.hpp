@@ -3,9 +3,6 @@
 #pragma once
 
 #include <unistd.h>
-#ifdef __linux__
-#include <sys/auxv.h>
-#endif
 
 #include <cstdlib>
 #include <functional>
@@ -14,24 +11,32 @@
 #include <string>
 #include <string_view>
 
+#include "redlock/detail/base/format.hpp"
 #include "redlock/detail/settings/input.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail::settings {
 
-/// Returns true if the program has more rights than whoever set its variables: it is setuid or setgid, or its
-/// file has capabilities.
-[[nodiscard]] inline bool is_privileged() noexcept {
+/// Returns an empty string if the variable is not set, or if the program has more rights than whoever set it.
+[[nodiscard]] inline std::string variable(const std::string& name) {
 #ifdef __linux__
-    return ::getauxval(AT_SECURE) != 0;
+    const char* const value = ::secure_getenv(name.c_str());
 #else
-    return ::issetugid() != 0;
+    const char* const value = ::issetugid() != 0 ? nullptr : std::getenv(name.c_str());
 #endif
+    return value != nullptr ? value : "";
 }
 
-/// Returns an empty string if the variable is not set, or must not be trusted.
-[[nodiscard]] inline std::string variable(const std::string& name) {
-    const char* const value = is_privileged() ? nullptr : std::getenv(name.c_str());
-    return value != nullptr ? value : "";
+/// If variable() hides one of the usual variables, returns a text that says so. Otherwise it is empty.
+[[nodiscard]] inline std::string ignored_variable() {
+    for (const char* name : {"REDLOCK_NODES", "REDLOCK_NODES_FILE", "REDLOCK_PASSWORD",
+                             "REDLOCK_PASSWORD_FILE", "REDLOCK_QUARANTINE"}) {
+        const char* const value = std::getenv(name);
+        if (value == nullptr || *value == '\0' || !variable(name).empty()) continue;
+        return joined({name,
+                       " is ignored, because a program with setuid, setgid or file capabilities reads no "
+                       "variable"});
+    }
+    return {};
 }
 
 /// The value of one flag or variable.
