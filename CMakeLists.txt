@@ -17,7 +17,8 @@ option(REDLOCK_BUILD_BENCH "Build redlock's benchmarks (if Google Benchmark is i
 option(REDLOCK_BUILD_EXAMPLES "Build redlock's examples" ${PROJECT_IS_TOP_LEVEL})
 # The `redlock` command serves shells, cron jobs and operators. It needs CLI11.
 option(REDLOCK_BUILD_TOOLS "Build the redlock command" OFF)
-# redlock::compiled is the library precompiled for hiredis. It is static unless BUILD_SHARED_LIBS is set.
+# Prebuilds redlock::compiled, which is static unless BUILD_SHARED_LIBS is set. Without this option, each project that
+# links the target compiles it.
 option(REDLOCK_BUILD_COMPILED "Build the compiled library too" OFF)
 # redlock::tls supports rediss:// nodes and is the only target that needs OpenSSL. AUTO creates it if OpenSSL is found.
 set(REDLOCK_TLS
@@ -87,6 +88,8 @@ if(REDLOCK_BUILD_COMPILED)
                CXX_EXTENSIONS OFF
                CXX_VISIBILITY_PRESET default
                POSITION_INDEPENDENT_CODE ON)
+else()
+  include(cmake/RedlockCompiled.cmake)
 endif()
 
 # redlock::module provides `import redlock;`. It needs the compiled library.

@@ -32,8 +32,8 @@ export(
   FILE "${PROJECT_BINARY_DIR}/redlock-targets.cmake")
 
 # redlock-config.cmake expects these files in its own directory.
-set(redlock_package_files cmake/Findhiredis.cmake cmake/RedlockAsio.cmake cmake/RedlockHiredis.cmake
-                          cmake/RedlockOpenTelemetry.cmake cmake/RedlockPrometheus.cmake)
+set(redlock_package_files cmake/Findhiredis.cmake cmake/RedlockAsio.cmake cmake/RedlockCompiled.cmake
+                          cmake/RedlockHiredis.cmake cmake/RedlockOpenTelemetry.cmake cmake/RedlockPrometheus.cmake)
 
 if(TARGET redlock_compiled)
   list(APPEND redlock_package_files cmake/RedlockModule.cmake src/redlock.cppm)

@@ -2,6 +2,7 @@
 # Creates redlock::module, for `import redlock;`. A compiler can import only a module that it compiled itself, in the
 # same dialect, so the user's project compiles the interface even if redlock is installed.
 cmake_policy(VERSION 3.22)
+include("${CMAKE_CURRENT_LIST_DIR}/RedlockCompiled.cmake") # for redlock_list_targets()
 
 # redlock_add_module(<directory of redlock.cppm> <variable>): on failure, sets the variable to the reason.
 function(redlock_add_module directory error)
@@ -22,17 +23,6 @@ function(redlock_add_module directory error)
     target_link_libraries(redlock::module INTERFACE redlock_module)
     cmake_language(DEFER DIRECTORY "${CMAKE_SOURCE_DIR}" CALL redlock_match_module_dialect)
   endif()
-endfunction()
-
-# Lists the targets of a directory and its subdirectories.
-function(redlock_list_targets directory result)
-  get_directory_property(targets DIRECTORY "${directory}" BUILDSYSTEM_TARGETS)
-  get_directory_property(children DIRECTORY "${directory}" SUBDIRECTORIES)
-  foreach(child IN LISTS children)
-    redlock_list_targets("${child}" more)
-    list(APPEND targets ${more})
-  endforeach()
-  set(${result} "${targets}" PARENT_SCOPE)
 endfunction()
 
 # Gives the module the standard and the extensions of the first target that links it, directly or through interface

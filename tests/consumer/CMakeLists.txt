@@ -116,6 +116,21 @@ if(NOT TEST consumer.module)
   redlock_not_built(consumer.module consumer "clang++ 16")
 endif()
 
+# Without a prebuilt library, the user's project compiles it.
+foreach(name IN ITEMS found unused packages flags store app)
+  add_test(NAME consumer.in_project.${name} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/in_project.sh" ${name}
+                                                    "${CMAKE_CURRENT_BINARY_DIR}/in_project")
+  set_tests_properties(
+    consumer.in_project.${name}
+    PROPERTIES LABELS consumer
+               TIMEOUT 300
+               PROCESSORS ${redlock_busy}
+               ENVIRONMENT "CMAKE=${CMAKE_COMMAND};${consumer_common}")
+endforeach()
+set_property(TEST consumer.in_project.found APPEND PROPERTY LABELS gate)
+set_tests_properties(consumer.in_project.store PROPERTIES FIXTURES_SETUP redlock_store)
+set_tests_properties(consumer.in_project.app PROPERTIES FIXTURES_REQUIRED redlock_store)
+
 # Test the static and the shared library. The components use the shared one, because it hides the most.
 set(compiled "REDLOCK_LINK=redlock::compiled")
 consumer_case(compiled.add_subdirectory CASE add_subdirectory ENVIRONMENT ${compiled})

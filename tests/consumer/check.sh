@@ -63,15 +63,13 @@ check_usage() {
     [[ -e $include/redlock/redlock.hpp ]] || fail "expected exactly one include directory: $usage"
 }
 
-# expect_no_compiled <prefix>: the prefix has no compiled library, and linking it fails with a clear message.
+# expect_no_compiled <prefix>: the prefix has no compiled library, so the user's project gets one of its own.
 expect_no_compiled() {
-    local found output
+    local found
     found=$(find "$1" -name '*.a' -o -name '*.so*' -o -name '*.dylib' -o -name 'redlock-compiled*')
     [[ -z $found ]] || fail "installed although not requested: $found"
-    if output=$(link=redlock::compiled configure -DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$1" 2>&1); then
-        fail 'redlock::compiled exists although it was not built'
-    fi
-    grep -q 'there is no target redlock::compiled' <<<"$output" || fail "failed for the wrong reason: $output"
+    link=redlock::compiled configure -DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$1"
+    check_usage
     rm -rf -- "$scratch/build"
 }
 
@@ -190,8 +188,10 @@ add_subdirectory)
         build_and_run -DREDLOCK_FROM=add_subdirectory -DREDLOCK_SOURCE="$source_dir"
     else
         # Only check the usage requirements: the case compiled_install covers the build.
-        configure -DREDLOCK_FROM=add_subdirectory -DREDLOCK_SOURCE="$source_dir" -DREDLOCK_BUILD_COMPILED=ON
-        check_usage
+        for prebuilt in OFF ON; do
+            configure -DREDLOCK_FROM=add_subdirectory -DREDLOCK_SOURCE="$source_dir" -DREDLOCK_BUILD_COMPILED=$prebuilt
+            check_usage
+        done
     fi
     ;;
 fetch_content)
@@ -370,7 +370,7 @@ prometheus)
     ;;
 mixed)
     # One program takes locks from a header-only unit and from a unit that uses the compiled library.
-    configure -DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX"
+    configure -DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" -DREDLOCK_PREBUILT=ON
     "$cmake" --build "$scratch/build" --target consumer_mixed
     run_with_node "$scratch/build/consumer_mixed"
     ;;

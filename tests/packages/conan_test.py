@@ -96,6 +96,7 @@ def main():
         assert package.cpp_info.components["core"].properties["cmake_target_name"] == "redlock::redlock"
         assert (pathlib.Path(package.package_folder) / "licenses" / "LICENSE").is_file()
         assert {path.name for path in pathlib.Path(package.package_folder).glob("res/*")} == {"rules.yml", "dashboard.json"}
+        assert (pathlib.Path(package.package_folder) / package.cpp_info.properties["cmake_build_modules"][0]).is_file()
         program = folder + "/example"
         subprocess.run(["g++", "-std=c++20", f"-I{package.package_folder}/include", str(RECIPE.parent / "test_package/example.cpp"),
                         "-lhiredis", "-pthread", "-o", program], check=True)

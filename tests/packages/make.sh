@@ -51,14 +51,16 @@ lintian --allow-root --fail-on error,warning "${packages[@]}" || fail 'lintian o
 library=$(dpkg-deb --field libredlock*.deb Package)
 [[ $(dpkg-deb --field redlock-dev*.deb Depends) == *"$library (= "* ]] || fail "redlock-dev does not depend on $library"
 
-# finds <target>: succeeds if a user's project finds the target in the unpacked packages.
+# finds <target> [cmake argument...]: succeeds if a user's project finds the target in the unpacked packages.
 finds() {
-    cmake -S "$project" -B user -G Ninja -DREDLOCK_FROM=find_package -DREDLOCK_LINK="$1" -DCMAKE_PREFIX_PATH="$out/root/usr" >/dev/null
+    cmake -S "$project" -B user -G Ninja -DREDLOCK_FROM=find_package -DREDLOCK_LINK="$1" -DCMAKE_PREFIX_PATH="$out/root/usr" \
+        "${@:2}" >/dev/null
 }
 dpkg-deb --extract redlock-dev*.deb root
 finds redlock::redlock || fail 'header-only users need the shared library'
+finds redlock::compiled || fail 'without the shared library, the project does not compile its own'
 dpkg-deb --extract libredlock*.deb root
-finds redlock::compiled || fail 'the shared library is not found'
+finds redlock::compiled -DREDLOCK_PREBUILT=ON || fail 'the shared library is not found'
 
 printf 'a release and its recipes ...\n'
 tests=$project/../../packages

@@ -1,0 +1,243 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: Apache-2.0
+# Tests the compiled library that a user's project builds: in_project.sh <case> <scratch directory>. ctest sets CXX and
+# CMAKE as for check.sh. The cases "store" and "app" compile the library, and "app" uses what "store" has installed in
+# the same directory. The others only configure.
+# shellcheck disable=SC2016  # the variables in single quotes are CMake's
+set -euo pipefail
+
+case_name=$1
+mkdir -p -- "$2"
+root=$(cd -- "$2" && pwd)
+scratch="$root/redlock $case_name" # every path has a space
+here=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")" && pwd)
+source_dir=$(cd -- "$here/../.." && pwd)
+cmake=${CMAKE:-cmake}
+prefix=$scratch/prefix
+build=$scratch/build
+export CMAKE_GENERATOR=Ninja
+
+rm -rf -- "$scratch"
+mkdir -p -- "$scratch"
+
+fail() {
+    printf 'FAILED: %s\n' "$*" >&2
+    exit 1
+}
+
+# Installs a copy of redlock without src/, and moves the result. Nothing may be compiled.
+install_redlock() {
+    mkdir -- "$scratch/redlock"
+    cp -R -- "$source_dir"/{CMakeLists.txt,LICENSE,cmake,include} "$scratch/redlock"
+    "$cmake" -S "$scratch/redlock" -B "$scratch/package" -DREDLOCK_BUILD_{TESTS,BENCH,EXAMPLES}=OFF -DCMAKE_INSTALL_LIBDIR=lib
+    "$cmake" --build "$scratch/package"
+    "$cmake" --install "$scratch/package" --prefix "$scratch/first place"
+    mv -- "$scratch/first place" "$prefix"
+    if find "$scratch/package" -name '*.cpp.o' | grep . >&2; then fail 'redlock compiles the files above by default'; fi
+} >/dev/null
+
+# project <line...>: starts a project that has these lines, with the source file main.cpp.
+project() {
+    rm -rf -- "$scratch/user" "$build"
+    mkdir -- "$scratch/user"
+    echo 'int main() {}' >"$scratch/user/main.cpp"
+    printf '%s\n' "cmake_minimum_required(VERSION ${minimum:-3.22})" "project(user ${language:-CXX})" "$@" \
+        >"$scratch/user/CMakeLists.txt"
+}
+
+# directory <name> <line...>: gives the project a directory.
+directory() {
+    mkdir -- "$scratch/user/$1"
+    cp -- "$scratch/user/main.cpp" "$scratch/user/$1"
+    printf '%s\n' "${@:2}" >"$scratch/user/$1/CMakeLists.txt"
+}
+
+# try_configure <cmake argument...>: sets $output, in one line.
+try_configure() {
+    output=$("$cmake" -S "$scratch/user" -B "$build" -DCMAKE_PREFIX_PATH="$prefix" "$@" 2>&1 | tr -s '\n ' ' ')
+}
+
+configure() {
+    try_configure "$@" || fail "$output"
+    [[ $output != *'CMake Warning'* ]] || fail "$output"
+}
+
+# expect_error <text> <cmake argument...>
+expect_error() {
+    if try_configure "${@:2}"; then fail "it configures, instead of saying: $1"; fi
+    [[ $output == *"$1"* ]] || fail "failed for the wrong reason: $output"
+}
+
+# Prints the commands of the default build that compile the library. The arguments are for ninja.
+library_commands() { ninja -C "$build" "$@" -t commands | grep -E ' -c .*/redlock[.]cpp' || true; }
+
+# expect_library <flag...>: the default build compiles the library once, with these flags. "!" in front forbids one.
+expect_library() {
+    local command flag
+    command=$(library_commands -f "${ninja_file:-build.ninja}")
+    [[ $(grep -c . <<<"$command") -eq 1 ]] || fail "the library is not compiled once: $command"
+    for flag in "$@"; do
+        if [[ $flag == '!'* ]]; then
+            [[ $command != *"${flag#!}"* ]] || fail "the library gets ${flag#!}: $command"
+        else
+            [[ $command == *" $flag "* ]] || fail "the library does not get $flag: $command"
+        fi
+    done
+}
+
+# Runs a program that was built with TSan. Old versions of TSan fail with the address randomisation of new kernels.
+run_with_node() {
+    local launcher=()
+    if setarch -R true 2>/dev/null; then launcher=(setarch -R); fi
+    TSAN_OPTIONS=halt_on_error=1 "${launcher[@]}" "$here/../compat/with_node.sh" "$1"
+}
+
+expect_instrumented() {
+    [[ $(find "$build" -name redlock.cpp.o | wc -l) -eq 1 ]] || fail 'the library is not compiled once'
+    [[ $(find "$build" -name redlock.cpp.o -exec nm -u {} +) == *__tsan_read* ]] || fail 'the library is built without TSan'
+}
+
+find_it='find_package(redlock REQUIRED COMPONENTS compiled)'
+add_it="add_subdirectory(\"$scratch/redlock\" redlock)"
+app=('add_executable(app main.cpp)' 'target_link_libraries(app PRIVATE redlock::compiled)')
+
+case $case_name in
+found)
+    install_redlock
+    for way in "$find_it" 'find_package(redlock REQUIRED)' "$add_it"; do
+        project "$way" "${app[@]}"
+        configure -DBUILD_SHARED_LIBS=ON
+        expect_library -fPIC -fvisibility=hidden
+        [[ $(ninja -C "$build" -t commands | grep ' -c .*main[.]cpp') == *' -DREDLOCK_COMPILED -isystem '* ]] ||
+            fail "the program lacks the macro, or would show warnings from our headers, with $way"
+    done
+    ;;
+unused)
+    # A project that does not link the library builds, installs and lints nothing of it.
+    install_redlock
+    for way in "$find_it" "$add_it"; do
+        project "$way" 'add_executable(app main.cpp)' 'target_link_libraries(app PRIVATE redlock::redlock)' \
+            'install(TARGETS app)' 'add_executable(tool IMPORTED)' 'set_property(TARGET tool PROPERTY IMPORTED_LOCATION /bin/sh)' \
+            'add_compile_definitions(TOOL=$<TARGET_FILE:tool>)'
+        configure -DCMAKE_EXPORT_COMPILE_COMMANDS=ON
+        [[ -z $(library_commands) ]] || fail "it is compiled with $way"
+        if grep -F redlock.cpp "$build/compile_commands.json"; then fail 'tools would read the library'; fi
+        "$cmake" --build "$build"
+        "$cmake" --install "$build" --prefix "$scratch/installed"
+        [[ $(find "$scratch/installed" -type f) == */bin/app ]] || fail "it installs more than the program with $way"
+    done
+
+    # These projects cannot have our target, and must configure all the same.
+    language=C project 'find_package(redlock REQUIRED)'
+    configure
+    language=C project "$find_it"
+    expect_error 'the language CXX'
+    for way in "$find_it" "$add_it"; do
+        project 'add_library(redlock_compiled INTERFACE)' 'add_library(redlock::compiled ALIAS redlock_compiled)' "$way" "${app[@]}"
+        configure
+        [[ -z $(library_commands) ]] || fail "the project's own target is replaced with $way"
+    done
+    ;;
+packages)
+    install_redlock
+    # The directories cannot see each other's imported targets, and the first is not built.
+    project 'add_subdirectory(first EXCLUDE_FROM_ALL)' 'add_subdirectory(second)' "${app[@]}"
+    directory first 'function(find_it)' "$find_it" 'endfunction()' 'find_it()' 'find_it()'
+    directory second "$find_it" 'add_library(second SHARED main.cpp)' 'target_link_libraries(second PRIVATE redlock::compiled)'
+    configure
+    expect_library
+    [[ $(ninja -C "$build" -t commands app | tail -n 1) == *libredlock_in_project.a*hiredis* ]] || fail 'hiredis is not linked'
+
+    # The policies are those of CMake 3.5, and the package is a build tree.
+    minimum=3.5 project "$find_it" "${app[@]}"
+    configure -Wno-deprecated -DCMAKE_PREFIX_PATH= -Dredlock_DIR="$scratch/package"
+    expect_library -fvisibility=hidden
+
+    # The module needs a prebuilt library, even if the target exists by now.
+    project "$find_it" 'find_package(redlock REQUIRED COMPONENTS module)'
+    expect_error 'built with REDLOCK_BUILD_COMPILED'
+
+    # An export names only our public target, and a subproject's package provides that.
+    for installs in OFF ON; do
+        project "$add_it" 'add_library(lib INTERFACE)' 'target_link_libraries(lib INTERFACE redlock::compiled)' \
+            'install(TARGETS lib EXPORT lib)' 'install(EXPORT lib DESTINATION lib)' 'export(EXPORT lib)'
+        configure -DREDLOCK_INSTALL=$installs
+        "$cmake" --install "$build" --prefix "$scratch/parent" >/dev/null
+        grep -q 'INTERFACE_LINK_LIBRARIES "redlock::compiled"' "$scratch/parent/lib/lib.cmake" || fail 'the export names another target'
+    done
+    project "$find_it" "${app[@]}"
+    configure -DCMAKE_PREFIX_PATH="$scratch/parent"
+    expect_library
+
+    # The package has a shared library, which is not installed.
+    ln -s libredlock.so.0 "$prefix/lib/libredlock.so"
+    echo 'message(FATAL_ERROR "the shared library is missing")' >"$prefix/lib/cmake/redlock/redlock-compiled-targets.cmake"
+    project "$find_it" "${app[@]}"
+    configure
+    expect_library
+    ;;
+flags)
+    install_redlock
+    flags=('add_compile_options(-DOPTION)' 'add_compile_definitions(_GLIBCXX_DEBUG)' 'set(CMAKE_CXX_STANDARD 23)'
+        'set(CMAKE_CXX_EXTENSIONS OFF)' 'string(APPEND CMAKE_CXX_FLAGS " -fsanitize=thread,undefined")'
+        'string(APPEND CMAKE_CXX_FLAGS_DEBUG " -DFOR_DEBUG")' 'string(APPEND CMAKE_CXX_FLAGS_RELEASE " -DFOR_RELEASE")')
+    expected=(-DOPTION -D_GLIBCXX_DEBUG '-fsanitize=thread,undefined' '!-std=c++20' '!-std=gnu')
+    # The flags come before redlock, or after it.
+    for way in "$find_it" "$add_it" 'add_subdirectory(dependencies)'; do
+        for lines in "$(printf '%s\n' "${flags[@]}" "$way")" "$(printf '%s\n' "$way" "${flags[@]}")"; do
+            project "$lines" "${app[@]}"
+            directory dependencies "$find_it"
+            configure -DCMAKE_BUILD_TYPE=Debug
+            expect_library "${expected[@]}" -DFOR_DEBUG '!FOR_RELEASE'
+        done
+    done
+    project "$add_it" "${flags[@]}" "${app[@]}"
+    configure -G 'Ninja Multi-Config'
+    ninja_file=build-Debug.ninja expect_library "${expected[@]}" -DFOR_DEBUG '!FOR_RELEASE'
+    ninja_file=build-Release.ninja expect_library "${expected[@]}" -DFOR_RELEASE '!FOR_DEBUG'
+
+    # The project's warnings and tools leave the library alone.
+    project 'set(CMAKE_CXX_CLANG_TIDY some-linter)' 'set(CMAKE_UNITY_BUILD ON)' "$find_it" \
+        'add_compile_options(-Werror -Wpadded -fno-exceptions)' "${app[@]}"
+    configure
+    expect_library '-fno-exceptions -w -fexceptions' '!some-linter'
+
+    # The flags of one target do not reach the library. CMake warns until the user passes them on.
+    own=("$find_it" "${app[@]}" 'add_library(checks INTERFACE)' 'target_link_libraries(app PRIVATE checks)'
+        'target_compile_options(checks INTERFACE -fsanitize=undefined,thread)' 'target_compile_definitions(checks INTERFACE _GLIBCXX_DEBUG)')
+    project "${own[@]}"
+    try_configure || fail "$output"
+    [[ $output == *'app is compiled with [-fsanitize=thread;_GLIBCXX_DEBUG]'* ]] || fail "no warning: $output"
+    project "${own[@]}" 'target_link_libraries(redlock_in_project PRIVATE checks)'
+    configure
+    expect_library '-fsanitize=undefined,thread' -D_GLIBCXX_DEBUG
+    ;;
+store)
+    "$cmake" -S "$here/in_project/store" -B "$build" -DFETCHCONTENT_SOURCE_DIR_REDLOCK="$source_dir" -DBUILD_SHARED_LIBS=ON
+    "$cmake" --build "$build" -j 1
+    expect_instrumented
+    run_with_node "$build/store_test"
+    "$cmake" --install "$build" --prefix "$prefix"
+    if find "$prefix" -name '*redlock*' | grep .; then fail 'the files above were installed although not requested'; fi
+    names=$(grep -rhoE 'redlock[a-z_:]*' "$prefix"/lib/cmake/store/store-targets*.cmake | sort -u)
+    [[ $names == redlock::compiled ]] || fail "the export names $names"
+    ;;
+app)
+    install_redlock
+    "$cmake" -S "$here/in_project/app" -B "$build" -DCMAKE_PREFIX_PATH="$prefix;$root/redlock store/prefix" \
+        -DCMAKE_CXX_FLAGS='-fsanitize=thread -Werror -Wall -Wextra'
+    "$cmake" --build "$build" -j 1
+    expect_instrumented
+    run_with_node "$build/store_user"
+    run_with_node "$build/program"
+    # The headers make a few names visible on purpose, so that all copies of the library share them.
+    exported=$(nm -DC --defined-only "$build/libplugin.so" | cut -d ' ' -f 3-)
+    [[ $exported == *throw_in_plugin* ]] || fail 'nm does not list what the shared library exports'
+    if grep -E '^([a-z ]* for )?redlock::' <<<"$exported" | grep -vE '::(Error|SleepCounter|sleep_counter|shared_category)\b'; then
+        fail 'the shared library exports the symbols above'
+    fi
+    ;;
+*)
+    fail "no such case: $case_name"
+    ;;
+esac
