@@ -169,10 +169,20 @@ packages)
     configure -DCMAKE_PREFIX_PATH="$scratch/parent"
     expect_library
 
-    # The package has a shared library, which is not installed.
-    ln -s libredlock.so.0 "$prefix/lib/libredlock.so"
-    echo 'message(FATAL_ERROR "the shared library is missing")' >"$prefix/lib/cmake/redlock/redlock-compiled-targets.cmake"
+    # An earlier release has left its library in the prefix.
+    echo 'message(FATAL_ERROR "this library is unusable")' >"$prefix/lib/cmake/redlock/redlock-compiled-targets.cmake"
     project "$find_it" "${app[@]}"
+    configure
+    expect_library
+
+    # The package has a shared library, which is not installed.
+    mkdir -- "$scratch/redlock/src"
+    cp -- "$source_dir"/src/* "$scratch/redlock/src"
+    "$cmake" "$scratch/package" -DREDLOCK_BUILD_COMPILED=ON >/dev/null
+    cp -- "$scratch/package/redlock-config.cmake" "$prefix/lib/cmake/redlock"
+    project "$find_it" "${app[@]}"
+    expect_error 'this library is unusable'
+    ln -s libredlock.so.0 "$prefix/lib/libredlock.so"
     configure
     expect_library
     ;;
