@@ -26,8 +26,8 @@ std::stop_token stop_on_sigterm() {  // call it before any thread starts
 
 int main() try {
     using namespace std::chrono_literals;
-    const auto stop = stop_on_sigterm();
     const auto settings = redlock::Settings::from_environment();
+    const auto stop = stop_on_sigterm();
     redlock::Redlock locks{settings.nodes, settings.options};  // share it among threads
 
     const redlock::LockOptions how{.wait = 30s, .renew = true, .renew_limit = redlock::forever, .stop = stop};

@@ -6,8 +6,8 @@
 // It settles a batch of orders each second, which here means that it counts the batches in a Redis. That
 // server stands for your database. Link redlock::compiled (or redlock::redlock) and hiredis::hiredis.
 //
-// The exit status is 0 after SIGTERM or Ctrl-C, 2 if a setting is wrong, and 1 after any other failure. Let
-// your service manager restart it after a 1.
+// The exit status is 0 after SIGTERM or Ctrl-C, 2 if a setting is malformed, and 1 if the lock is lost, or
+// if no quorum answers or accepts the login for 30 s. Let your service manager restart it after a 1.
 
 #include <hiredis/hiredis.h>
 #include <signal.h>
@@ -134,9 +134,10 @@ int serve(const redlock::Settings& settings, const redlock::Endpoint& store,
 }  // namespace
 
 int main() try {
-    const std::stop_token stop = stop_on_signals();
     const auto settings = redlock::Settings::from_environment();
-    return serve(settings, store_from_environment(), stop);
+    const auto store = store_from_environment();
+    static_cast<void>(signal(SIGPIPE, SIG_IGN));  // a closed connection must not kill the holder
+    return serve(settings, store, stop_on_signals());
 } catch (const std::exception& error) {
     std::cerr << error.what() << '\n';
     return 2;

@@ -10,6 +10,7 @@
 
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/endpoint.hpp"
+#include "redlock/observer.hpp"
 #include "redlock/options.hpp"
 #include "redlock/redlock.hpp"
 #include "redlock/tls/options.hpp"

@@ -43,6 +43,28 @@ messages_name_what_the_user_set() {
     REDLOCK_KEY=orders/42 expect 0 '' --nodes '' --user '' --ca '' list
 }
 
+flag_may_have_a_variable_as_its_partner() {
+    local -x REDLOCK_NODES=rediss://127.0.0.1:1
+    touch "$directory/key.pem"
+    REDLOCK_KEY=$directory/key.pem expect 125 "^redlock: --cert is '|without OpenSSL" --cert "$directory/none.pem" list
+    expect 125 'but REDLOCK_KEY is not set|without OpenSSL' --cert "$directory/key.pem" list
+    expect 125 '--key is for nodes with rediss://' --nodes 127.0.0.1:1 --key "$directory/key.pem" list
+}
+
+# After `sudo -u`, the working directory may be closed to us. That does not make the secret a file name.
+closed_directory_shows_no_secret() {
+    local as_user=()
+    [[ $EUID -ne 0 ]] || as_user=(setpriv --bounding-set '-dac_override,-dac_read_search')
+    mkdir "$directory/closed"
+    (
+        cd "$directory/closed"
+        chmod 0 .
+        REDLOCK_PASSWORD_FILE=hunter2 "${as_user[@]}" "$redlock" list >"$directory/out" 2>&1 || true
+    )
+    chmod 700 "$directory/closed"
+    grep -qx 'redlock: REDLOCK_PASSWORD_FILE: Permission denied' "$directory/out" || fail "it says: $(cat "$directory/out")"
+}
+
 password_has_one_order() {
     query node1 config set requirepass right >/dev/null
     echo right >"$directory/right"
@@ -54,4 +76,5 @@ password_has_one_order() {
     REDLOCK_PASSWORD_FILE=$directory/wrong REDLOCK_NODES=unix://:right@$directory/node1.sock expect 0 '' list
 }
 
-run_cases keys_follow_the_variables quarantine_follows_its_variable messages_name_what_the_user_set password_has_one_order
+run_cases keys_follow_the_variables quarantine_follows_its_variable messages_name_what_the_user_set \
+    flag_may_have_a_variable_as_its_partner closed_directory_shows_no_secret password_has_one_order

@@ -54,6 +54,7 @@ done
 ((released >= 2)) || fail 'SIGTERM does not release the lock'
 says new 'settled batch'
 
+kill -PIPE "${pid_of[new]}" # as a closed connection would
 kill -STOP "$store"
 says new 'a batch may have failed'
 kill -CONT "$store"

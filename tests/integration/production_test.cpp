@@ -2,14 +2,18 @@
 // production_options() and Settings::from_environment(). tests/command has the many forms of the files.
 #include "redlock/production.hpp"
 
+#include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <unistd.h>
 
 #include <clocale>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <iterator>
 #include <map>
+#include <optional>
 #include <stdexcept>
 #include <string>
 
@@ -64,12 +68,20 @@ TEST_F(Production, options_are_the_recommended_ones) {
     }
 }
 
-TEST_F(Production, logs_nothing_to_a_closed_descriptor) {
+// A daemon may close standard error at any time, and a node's socket then gets its number.
+TEST_F(Production, logs_to_standard_error_but_not_to_a_descriptor_that_has_its_number) {
+    const auto log = production_options().observer;
     const FileDescriptor saved{::dup(STDERR_FILENO)};
-    ::close(STDERR_FILENO);
-    const Settings settings = settings_with({});
+    const FileDescriptor file{::open(write("log", "").c_str(), O_WRONLY | O_CLOEXEC)};
+    MisuseEvent event;
+    for (const int flags : {0, O_CLOEXEC}) {
+        ::dup3(file.get(), STDERR_FILENO, flags);
+        event.detail = flags == 0 ? "wanted" : "stray";
+        log->on_misuse(event);
+    }
     ::dup2(saved.get(), STDERR_FILENO);
-    EXPECT_EQ(settings.options.observer, nullptr);
+    std::ifstream written{files_.file("log")};
+    EXPECT_EQ(std::string(std::istreambuf_iterator<char>{written}, {}), "redlock: warning: wanted\n");
 }
 
 TEST_F(Production, reads_each_variable_as_an_environment_file_leaves_it) {
@@ -110,6 +122,19 @@ TEST_F(Production, takes_an_empty_variable_for_unset) {
     EXPECT_EQ(options.fence_suffix, "redlock-fence");
     EXPECT_EQ(options.meta_prefix, "redlock-");
     EXPECT_FALSE(options.credentials);
+}
+
+TEST_F(Production, takes_a_blank_variable_for_unset) {
+    for (const char* blank : {"\r", "\"\""}) {
+        const Settings settings = settings_with({{"REDLOCK_NODES", blank},
+                                                 {"REDLOCK_NODES_FILE", write("nodes", "a:1")},
+                                                 {"REDLOCK_USER", blank},
+                                                 {"REDLOCK_PASSWORD", blank},
+                                                 {"REDLOCK_PASSWORD_FILE", write("password", "secret")}});
+        const Credentials login = settings.options.credentials(settings.nodes.list().at(0));
+        EXPECT_EQ(login.user, "");
+        EXPECT_EQ(login.password, "secret");
+    }
 }
 
 TEST_F(Production, names_a_bad_variable_and_never_a_secret) {
@@ -175,8 +200,11 @@ TEST_F(Production, reads_a_time_alike_in_every_locale) {
 TEST_F(Production, follows_a_rotated_password_and_outlives_its_file) {
     RedisServer server{{.password = "first"}};
     const std::string file = write("password", "first\n");
+    const auto before = std::filesystem::current_path();
+    std::filesystem::current_path(files_.file(""));
     const Settings settings =
-        settings_with({{"REDLOCK_NODES", server.uri()}, {"REDLOCK_PASSWORD_FILE", file}});
+        settings_with({{"REDLOCK_NODES", server.uri()}, {"REDLOCK_PASSWORD_FILE", "password"}});
+    std::filesystem::current_path(before);
     EXPECT_TRUE(can_lock(settings));
 
     server.query({"CONFIG", "SET", "requirepass", "second"});
@@ -184,6 +212,8 @@ TEST_F(Production, follows_a_rotated_password_and_outlives_its_file) {
     EXPECT_TRUE(can_lock(settings));
 
     server.query({"CONFIG", "SET", "requirepass", "first"});
+    write("password", "");
+    EXPECT_TRUE(can_lock(settings));
     std::filesystem::remove(file);
     EXPECT_TRUE(can_lock(settings));
 }
@@ -196,6 +226,22 @@ TEST_F(Production, lets_the_node_decide_whether_a_newline_belongs_to_the_passwor
         server.query({"CONFIG", "SET", "requirepass", password});
         EXPECT_TRUE(can_lock(settings));
     }
+}
+
+// The destructor of a global Redlock may have to log in again, for its last release.
+TEST_F(Production, supplies_a_password_during_the_exit) {
+    GTEST_FLAG_SET(death_test_style, "threadsafe");
+    const auto exit_with_late_login = [] {
+        static std::optional<Settings> settings;
+        static_cast<void>(std::atexit([] {
+            const Credentials login = settings->options.credentials(settings->nodes.list().at(0));
+            std::_Exit(login.password == "secret" ? 0 : 1);
+        }));
+        settings = settings_with({{"REDLOCK_NODES", "unix:///none"}, {"REDLOCK_PASSWORD", "secret\n"}});
+        ::alarm(20);
+        std::exit(2);
+    };
+    EXPECT_EXIT(exit_with_late_login(), ::testing::ExitedWithCode(0), "");
 }
 
 }  // namespace

@@ -79,8 +79,8 @@ inline void add_sources(CLI::App& app, redlock::detail::settings::Sources& sourc
         ->transform(time_in_seconds)
         ->type_name("TIME");
     add("--ca", "FILE", "the CAs that sign the nodes' certificates, for rediss://");
-    CLI::Option* cert = add("--cert", "FILE", "our certificate");
-    cert->needs(add("--key", "FILE", "its key")->needs(cert));
+    add("--cert", "FILE", "our certificate");
+    add("--key", "FILE", "its key");
     add("--server-name", "NAME", "the name in the nodes' certificates");
     add("--fence-ttl", "TIME", "how long the nodes keep an unused fencing counter (1d)")
         ->transform(time_in_seconds);

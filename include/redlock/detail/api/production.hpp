@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include <chrono>
-#include <cstdio>
 #include <memory>
 #include <stdexcept>
 #include <string>
@@ -25,9 +24,12 @@ namespace redlock { inline namespace v0_6 {
 
 namespace detail {
 
-/// Writes the line in one piece, so that it does not mix with those of other threads.
+/// Writes the line in one piece, and without stdio, for whose lock exit() would wait.
 inline void log_to_stderr(Level level, std::string_view text) {
-    static_cast<void>(std::fputs(joined({"redlock: ", to_string(level), ": ", text, "\n"}).c_str(), stderr));
+    // If standard error was closed, a node's socket may have its number. All ours are close-on-exec.
+    if (::fcntl(STDERR_FILENO, F_GETFD) != 0) return;
+    const std::string line = joined({"redlock: ", to_string(level), ": ", text, "\n"});
+    [[maybe_unused]] const auto written = ::write(STDERR_FILENO, line.data(), line.size());
 }
 
 /// The log's own remedy for a refused login names only the options.
@@ -49,11 +51,10 @@ template <class Locks>
     Settings found{settings::nodes_from(sources, "REDLOCK_NODES or REDLOCK_NODES_FILE"),
                    production_options()};
     Options& options = found.options;
-    if (const std::string why = settings::ignored_variable(); options.observer && !why.empty())
+    if (const std::string why = settings::ignored_variable(); !why.empty())
         log_to_stderr(Level::warning, why);
     std::string cause = settings::add_settings<Locks>(options, sources, found.nodes, make_tls);
-    if (options.observer)
-        options.observer = combine_observers({options.observer, login_hint(std::move(cause))});
+    options.observer = combine_observers({options.observer, login_hint(std::move(cause))});
     try {
         validated(found.nodes.list(), options);
     } catch (const std::invalid_argument& error) {
@@ -71,9 +72,7 @@ REDLOCK_INLINE Options production_options() {
     options.close_timeout = 1s;
     options.fence_ttl = 10min;
     options.owner = detail::settings::owner_of_this_process();
-    // If standard error is closed, a node's socket may get its number, and with it the log.
-    if (::fcntl(STDERR_FILENO, F_GETFD) >= 0)
-        options.observer = log_to(detail::log_to_stderr, Level::warning);
+    options.observer = log_to(detail::log_to_stderr, Level::warning);
     return options;
 }
 

@@ -69,7 +69,7 @@ namespace redlock { inline namespace v0_6 { namespace detail::settings {
 [[nodiscard]] inline Endpoints nodes_from(const Sources& sources, std::string_view ways) {
     const Setting list = sources.raw("--nodes");
     if (list.is_flag()) return nodes_in_flag(list);
-    if (list.is_set() && !sources.raw("--nodes-file").is_flag()) return nodes_in_value(list);
+    if (!is_blank(list.text) && !sources.raw("--nodes-file").is_flag()) return nodes_in_value(list);
     if (const Setting file = sources["--nodes-file"]; file.is_set()) return nodes_in_file(file);
     const std::string path = "/etc/redlock/nodes";
     if (::access(path.c_str(), F_OK) == 0 || errno != ENOENT)
@@ -136,9 +136,11 @@ inline void add_agreements(Options& options, const Sources& sources) {
         // The user believes that the connections are encrypted, unless a flag names other nodes for once.
         const bool has_other_nodes =
             sources.raw("--nodes").is_flag() || sources.raw("--nodes-file").is_flag();
-        for (const char* flag : {"--ca", "--cert", "--server-name"}) {
-            const Setting setting = sources[flag];
-            if (!setting.is_set() || (has_other_nodes && !setting.is_flag())) continue;
+        for (const char* flag : {"--ca", "--cert", "--key", "--server-name"}) {
+            const Setting setting = sources.raw(flag);
+            // A script may keep the name of its lock in REDLOCK_KEY.
+            const bool may_be_unrelated = has_other_nodes || setting.source == "REDLOCK_KEY";
+            if (!setting.is_flag() && (may_be_unrelated || is_blank(setting.text))) continue;
             throw std::invalid_argument{setting.source +
                                         " is for nodes with rediss://, but no node has that"};
         }

@@ -33,10 +33,11 @@ inline constexpr std::array<std::string_view, 9> spaces{" ",      "\t",     "\n"
                                                    int error) {
     const auto is_known = [](const std::string& name) {
         struct stat status {};
-        return ::stat(name.c_str(), &status) == 0 || errno == EACCES;
+        return ::stat(name.c_str(), &status) == 0 || (errno == EACCES && name.starts_with('/'));
     };
     if (!is_known(path) && !is_known(path.substr(0, path.rfind('/')))) {
-        return std::runtime_error{source + ": no such file"};
+        return std::runtime_error{source + ": " +
+                                  (error == EACCES ? words_for_error(error) : "no such file")};
     }
     return std::runtime_error{source + ": '" + path + "' cannot be read: " + words_for_error(error)};
 }
@@ -198,6 +199,8 @@ inline constexpr std::array<std::string_view, 9> spaces{" ",      "\t",     "\n"
     }
     return plain;
 }
+
+[[nodiscard]] inline bool is_blank(std::string_view text) { return unwrapped(text, false).empty(); }
 
 /// A decoded text that knows where it came from.
 struct Input {

@@ -2,12 +2,16 @@
 // Finds the user and the password, and makes Options::credentials of them.
 #pragma once
 
+#include <unistd.h>
+
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdlib>
 #include <functional>
+#include <mutex>
 #include <shared_mutex>
 #include <stdexcept>
 #include <string>
@@ -57,12 +61,14 @@ class LoginHint final : public Observer {
     return of_this_process(current).mutex;
 }
 
-/// Returns the first reading that the node does not refuse. The last one needs no trial.
+/// Returns the first reading that the node does not refuse. The last one needs no trial. During exit(),
+/// it returns the most likely one.
 template <class Locks>
 [[nodiscard]] Credentials choose(const Readings& readings, const Endpoint& node, Options options) {
     options.observer = nullptr;
     for (std::size_t i = 0; i + 1 < readings.size(); ++i) {
-        const std::shared_lock lock{trials()};
+        const std::shared_lock lock{trials(), std::try_to_lock};
+        if (!lock) return readings.front();
         options.credentials = [reading = readings[i]](const Endpoint&) { return reading; };
         Locks trial{Endpoints{node}, options};
         if (!is_refused_login(trial.nodes().front().detail)) return readings[i];
@@ -76,11 +82,20 @@ template <class Locks>
             /*is_from_file=*/true};
 }
 
-/// A regular file is read for each login, so that it can be rotated. If the program has since given up the
-/// right to read it, or has left its directory, the `first` readings stay.
+/// Makes the path absolute, because the program may change its directory.
+[[nodiscard]] inline Setting anchored(Setting file) {
+    std::array<char, 4096> directory{};
+    if (!file.text.starts_with('/') && ::getcwd(directory.data(), directory.size()) != nullptr)
+        file.text = joined({directory.data(), "/", file.text});
+    return file;
+}
+
+/// A regular file is read for each login, so that it can be rotated. The `first` readings stay if it is empty
+/// while it is rewritten, or if the program has given up the right to read it.
 [[nodiscard]] inline Readings read_again(const std::string& user, const Setting& file,
                                          const Readings& first) try {
-    return is_regular_file(file.text) ? readings_of(user, secret_in(file)) : first;
+    const Readings readings = is_regular_file(file.text) ? readings_of(user, secret_in(file)) : Readings{};
+    return readings.empty() ? first : readings;
 } catch (const std::runtime_error&) {
     return first;
 }
@@ -92,7 +107,7 @@ template <class Locks>
     const Setting user = sources.raw("--user");
     const Setting file = sources["--password-file"];
     const std::string password = variable("REDLOCK_PASSWORD");
-    const bool uses_file = file.is_flag() || (file.is_set() && password.empty());
+    const bool uses_file = file.is_flag() || (file.is_set() && is_blank(password));
     if (std::ranges::any_of(nodes.list(), [](const auto& node) { return !node.password().empty(); })) {
         if (user.is_flag() || file.is_flag())
             throw std::invalid_argument{"--user and --password-file: the node URIs already have passwords"};
@@ -103,12 +118,12 @@ template <class Locks>
     const Readings first = readings_of(user.text, secret);
     const bool rereads = uses_file && is_regular_file(file.text);
     if (first.empty() && !rereads) {
-        if (trimmed(user.text).empty()) return likely_cause(secret);
+        if (is_blank(user.text)) return likely_cause(secret);
         throw std::invalid_argument{user.source + " needs a password: set REDLOCK_PASSWORD or " +
                                     (user.is_flag() ? "--password-file" : "REDLOCK_PASSWORD_FILE")};
     }
     static_cast<void>(trials());
-    options.credentials = [name = user.text, file, first, rereads,
+    options.credentials = [name = user.text, file = anchored(file), first, rereads,
                            for_trials = options](const Endpoint& node) {
         const Readings readings = rereads ? read_again(name, file, first) : first;
         return readings.empty() ? Credentials{name, {}} : choose<Locks>(readings, node, for_trials);
