@@ -12,10 +12,10 @@
 #include <redlock/production.hpp>
 #include <thread>
 
-std::stop_token stop_on_sigterm() {  // call it before any thread starts
+std::stop_token stop_on_signals() {  // call it before any thread starts
     sigset_t signals{};
     sigemptyset(&signals);
-    sigaddset(&signals, SIGTERM);
+    for (const int number : {SIGTERM, SIGINT}) sigaddset(&signals, number);
     pthread_sigmask(SIG_BLOCK, &signals, nullptr);
     std::stop_source stop;
     std::thread{[=]() mutable {
@@ -27,13 +27,16 @@ std::stop_token stop_on_sigterm() {  // call it before any thread starts
 int main() try {
     using namespace std::chrono_literals;
     const auto settings = redlock::Settings::from_environment();
-    const auto stop = stop_on_sigterm();
+    const auto stop = stop_on_signals();
     redlock::Redlock locks{settings.nodes, settings.options};  // share it among threads
 
-    const redlock::LockOptions how{.wait = 30s, .renew = true, .renew_limit = redlock::forever, .stop = stop};
+    using redlock::forever;
+    const redlock::LockOptions how{
+        .wait = forever, .renew = true, .renew_limit = forever, .stop = stop, .wait_unreachable = 30s};
     const auto lock = locks.lock("orders/42", how);  // released when main() returns
     if (stop.stop_requested()) return 0;
     const auto expiring = lock.value().expiring(2s);  // fires if it is lost, or will be in 2 s
+    std::cout << "holds the lock" << std::endl;
 
     pollfd input{STDIN_FILENO, POLLIN, 0};
     for (char byte = 0; !stop.stop_requested();) {  // your work goes here

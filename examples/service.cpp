@@ -88,7 +88,7 @@ Connection connect(const redlock::Endpoint& store) {
 /// The store refuses the write with errc::fenced if a later holder of the lock has written.
 redlock::Result<long long> settle_batch(const redlock::Endpoint& store, std::uint64_t fencing_token) {
     const Connection redis = connect(store);
-    if (!redis) return redlock::Failure{redlock::errc::unreachable, "the store " + store.display()};
+    if (!redis) return redlock::Failure{redlock::errc::unreachable, store.display()};
     const auto reply = redlock::hiredis::fenced(*redis, "batches:fence", fencing_token, {"INCR", "batches"});
     if (!reply) return reply.error();
     return (*reply)->integer;
@@ -122,7 +122,7 @@ int serve(const redlock::Settings& settings, const redlock::Endpoint& store,
         } else if (batch.error() == redlock::errc::fenced) {
             throw redlock::Error{batch.error()};
         } else {  // a standby would fare no better
-            std::cerr << "a batch may have failed: " + batch.error().message() + '\n';
+            std::cerr << "a batch may have failed at the store: " + batch.error().message() + '\n';
         }
     }
     return 0;

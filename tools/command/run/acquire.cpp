@@ -130,7 +130,7 @@ LockResult lock(redlock::Redlock& locks, const RunSettings& how, const std::stop
 }
 
 /// An owner is "host:pid".
-bool is_outer_run(const std::string& owner, const std::string& ours) {
+bool is_parent(const std::string& owner, const std::string& ours) {
     const std::string host = ours.substr(0, ours.rfind(':') + 1);
     const std::vector<pid_t> all = ancestors();
     return std::any_of(all.begin(), all.end(),
@@ -182,12 +182,16 @@ struct HolderReporter {
         if (std::exchange(reported[name], holders) == holders) return true;
         const std::string text = lead + " '" + name + "': " + summary_of(*seen);
         const auto is_outer = [&](const std::string& owner) {
-            return is_outer_run(owner, locks.options().owner);
+            return is_parent(owner, locks.options().owner);
         };
         if (how.permits <= 1 && is_outer(seen->owner)) {
-            notices.add(text + "; that is an outer redlock run: if it waits for this one, they deadlock");
+            notices.add(text +
+                        "; that is a parent process, such as an outer redlock run: if it waits for this one, "
+                        "they deadlock");
         } else if (how.permits <= 1 && !how.is_shared && std::ranges::any_of(seen->reader_owners, is_outer)) {
-            notices.add(text + "; an outer redlock run reads it: if it waits for this one, they deadlock");
+            notices.add(text +
+                        "; a parent process, such as an outer redlock run, reads it: if it waits for this "
+                        "one, they deadlock");
         } else if (seen->remaining == redlock::forever) {
             notices.add(text + "; see redlock break");
         } else if (is_verbose) {
