@@ -106,8 +106,8 @@ class AsyncUser final : private detail::CallHost {
     }
 
     /// One that may run work late.
-    [[nodiscard]] std::shared_ptr<const Executor> make_executor() {
-        return std::make_shared<const Executor>(draw_executor());
+    [[nodiscard]] detail::ExecutorPtr make_executor() {
+        return detail::make_ref<detail::CountedValue<Executor>>(draw_executor());
     }
 
     // ---- for the client ----------------------------------------------------------------------------

@@ -46,6 +46,18 @@ TEST(SmallVector, copies_and_moves_keep_the_elements_and_destroy_each_once) {
     }
 }
 
+TEST(SmallVector, pop_back_destroys_the_last_element_and_keeps_the_memory) {
+    const Shared original = std::make_shared<std::size_t>();
+    Few few(8, original);
+    const Shared* const memory = few.begin();
+    for (long left = 8; left > 0; --left) {
+        EXPECT_EQ(few.back().use_count(), left + 1);
+        few.pop_back();
+    }
+    EXPECT_EQ(original.use_count(), 1);
+    EXPECT_EQ(few.begin(), memory);
+}
+
 TEST(SmallVector, append_crosses_the_limit_with_any_length) {
     for (std::size_t length = 0; length < 20; ++length) {
         SmallVector<char, 8> bytes;

@@ -25,11 +25,7 @@ using detail::EventQueue;
 
 void tell_waiting(EventQueue& queue) {
     static const std::vector<std::string> names{"a"};
-    queue.post(&Observer::on_waiting, [] {
-        WaitingEvent event;
-        event.resources = names;
-        return event;
-    });
+    queue.post(&Observer::on_waiting, [](WaitingEvent& event) { event.resources = names; });
 }
 
 // Blocks in its first event until the test lets it continue.
@@ -84,7 +80,7 @@ TEST(EventQueue, R27_an_event_says_when_it_happened_however_late_it_is_reported)
     tell_waiting(*queue);
     slow->wait_until_within();
     const auto before = std::chrono::steady_clock::now();
-    queue->post(&Observer::on_missed, [] { return MissedEvent{}; });
+    queue->post(&Observer::on_missed, [](MissedEvent& /*event*/) {});
     const auto after = std::chrono::steady_clock::now();
     slow->go_on();
     queue->close(patience);

@@ -104,7 +104,7 @@ TEST(Fairness, R74_a_rival_gets_what_it_asks_for_or_a_part_of_its_age) {
     for (const auto& row : rows) {
         Fairness fairness;
         fairness.on_reply(reply(Rivals{row.asked, now_us - row.age / 1us}, 0, 7ms), now_us);
-        EXPECT_EQ(fairness.head_starts().at(0).ends, at(7ms + row.length)) << &row - rows;
+        EXPECT_EQ(fairness.head_starts()[0].ends, at(7ms + row.length)) << &row - rows;
     }
 }
 
@@ -130,7 +130,7 @@ TEST(Fairness, R74_a_local_grant_does_not_count_as_a_rise_of_the_counter) {
     fairness.on_reply({0, 7, at(0ms), at(0ms), Rivals{100ms, 1}}, now_us);
     fairness.on_release({0, 8, at(1ms), at(1ms)}, false, false);
     fairness.on_release({1, 9, at(2ms), at(2ms)}, false, false);
-    EXPECT_EQ(fairness.head_starts().at(0).counter, 8);
+    EXPECT_EQ(fairness.head_starts()[0].counter, 8);
 }
 
 // The head start lasts from 0 to 400 ms.
@@ -145,7 +145,7 @@ TEST(Fairness, R74_a_waiter_yields_for_half_of_its_time_at_most) {
         SCOPED_TRACE(&row - rows);
         Fairness fairness;
         fairness.on_reply(reply(Rivals{400ms, 1}), now_us);
-        const HeadStart given = fairness.head_starts().at(0);
+        const HeadStart given = fairness.head_starts()[0];
         const TimeBudget budget{at(row.began), row.wait, 0ms};
         EXPECT_EQ(Fairness::end_for(given, budget, row.is_overloaded), at(row.ends));
         for (const Ms now : {row.ends - 1ms, row.ends}) {

@@ -115,7 +115,7 @@ TEST(NativeRelease, R41_a_key_of_another_type_is_not_ours) {
 TEST(NativeRelease, R31_key_and_token_are_secret) {
     for (const ConditionalDelete how : {ConditionalDelete::delex, ConditionalDelete::delifeq}) {
         const Command command = conditional_delete_command(release_of_ours(), how);
-        EXPECT_EQ(command.secrets(), (std::vector<std::string_view>{"orders/42", "ours"}));
+        EXPECT_EQ(command.secrets(), (detail::SmallVector<std::string_view, 6>{"orders/42", "ours"}));
     }
 }
 

@@ -99,9 +99,10 @@ TEST(Notices, R74_each_resource_has_its_own_rivals) {
     const RivalsByResource rivals = rivals_in(ballots, 3, [&](std::int64_t channel, std::int64_t /*number*/) {
         return Notified{true, channel == 1 ? this : nullptr};
     });
-    EXPECT_EQ(in_words(rivals.at(0)), "9 ms, since 5, local");
-    EXPECT_EQ(in_words(rivals.at(1)), "none");
-    EXPECT_EQ(in_words(rivals.at(2)), "9 ms, since 6, beside local");
+    ASSERT_EQ(rivals.size(), 3U);
+    EXPECT_EQ(in_words(rivals[0]), "9 ms, since 5, local");
+    EXPECT_EQ(in_words(rivals[1]), "none");
+    EXPECT_EQ(in_words(rivals[2]), "9 ms, since 6, beside local");
 }
 
 TEST(Notices, R51_the_size_of_a_pool_leaves_the_head_start_as_it_is) {

@@ -8,7 +8,6 @@
 
 #include <atomic>
 #include <cstddef>
-#include <memory>
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
@@ -67,8 +66,9 @@ template <class T>
 [[nodiscard]] T& of_this_process(std::atomic<T*>& current) {
     T* known = current.load(std::memory_order_acquire);
     while (known == nullptr || known->fork_mark.is_forked()) {
-        auto fresh = std::make_unique<T>();
-        if (current.compare_exchange_strong(known, fresh.get())) known = fresh.release();
+        T* const fresh = new T();
+        if (current.compare_exchange_strong(known, fresh)) return *fresh;
+        delete fresh;
     }
     return *known;
 }

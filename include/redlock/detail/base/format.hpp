@@ -24,9 +24,9 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// An argument of joined(): a string, or an integer to be written in decimal.
 class Part {
    public:
-    Part(std::string_view text) noexcept : text_{text} {}    // NOLINT(google-explicit-constructor)
-    Part(const char* text) noexcept : text_{text} {}         // NOLINT(google-explicit-constructor)
-    Part(const std::string& text) noexcept : text_{text} {}  // NOLINT(google-explicit-constructor)
+    Part(std::string_view text) noexcept : text_{text} {}               // NOLINT(google-explicit-constructor)
+    [[gnu::noinline]] Part(const char* text) noexcept : text_{text} {}  // NOLINT(google-explicit-constructor)
+    Part(const std::string& text) noexcept : text_{text} {}             // NOLINT(google-explicit-constructor)
     template <std::integral Number>
     Part(Number number) noexcept {  // NOLINT(google-explicit-constructor)
         write(number < 0 ? 0 - static_cast<std::uint64_t>(number) : static_cast<std::uint64_t>(number),
@@ -49,7 +49,7 @@ class Part {
         text_ = {digits_ + begin, sizeof digits_ - begin};
     }
 
-    char digits_[21]{};  // holds the text of a number
+    char digits_[21];  // holds the text of a number, and is otherwise not initialized
     std::string_view text_;
 };
 

@@ -89,7 +89,7 @@ class Ref : private AnyRef {
 
     [[nodiscard]] T* get() const noexcept { return static_cast<T*>(object()); }
     [[nodiscard]] T& operator*() const noexcept { return static_cast<T&>(*object()); }
-    [[nodiscard]] T* operator->() const noexcept { return &**this; }
+    [[nodiscard]] T* operator->() const noexcept { return &static_cast<T&>(*object()); }
     using AnyRef::operator bool;
     using AnyRef::reset;
     void swap(Ref& other) noexcept { AnyRef::swap(other); }
@@ -99,6 +99,13 @@ class Ref : private AnyRef {
    private:
     template <class U>
     friend class Ref;
+};
+
+/// Lets a Ref own a value of a class that is not Counted.
+template <class T>
+struct CountedValue final : Counted, T {
+    using T::T;
+    explicit CountedValue(T value) : T(std::move(value)) {}
 };
 
 template <class T, class... Arguments>

@@ -7,7 +7,6 @@
 #include <cstdint>
 #include <cstring>
 #include <initializer_list>
-#include <memory>
 #include <new>
 #include <span>
 #include <type_traits>
@@ -15,27 +14,36 @@
 
 namespace redlock { inline namespace v0_6 { namespace detail {
 
+/// Returns `i`. A span checks it, if the standard library's assertions are on.
+[[nodiscard]] inline std::size_t checked_index(std::size_t i, const void* items, std::size_t size) noexcept {
+    static_cast<void>(std::span<const char>{static_cast<const char*>(items), size}[i]);
+    return i;
+}
+
 /// Allocates only if it holds more than `InPlace` elements. Moving a T must not throw.
+///
+/// Prefer it for lists that are usually short: each type of std::vector compiles three times as many
+/// functions.
 template <class T, std::uint32_t InPlace>
 class SmallVector {
    public:
     SmallVector() noexcept {}  // NOLINT(*-member-init, modernize-use-equals-default): in_place_ is raw memory
     explicit SmallVector(std::size_t count) : SmallVector{} {
         reserve(count);
-        for (; size_ < count; ++size_) ::new (end()) T{};
+        for (; size_ < count; ++size_) ::new (data_ + size_) T{};
     }
     SmallVector(std::size_t count, const T& value) : SmallVector{} {
         reserve(count);
-        for (; size_ < count; ++size_) ::new (end()) T(value);
+        for (; size_ < count; ++size_) ::new (data_ + size_) T(value);
     }
 
-    SmallVector(std::initializer_list<T> values) : SmallVector{} { append({values.begin(), values.size()}); }
-    SmallVector(const SmallVector& other) : SmallVector{} { append(other); }
+    SmallVector(std::initializer_list<T> values) : SmallVector{} { append(values.begin(), values.size()); }
+    SmallVector(const SmallVector& other) : SmallVector{} { append(other.data_, other.size_); }
     SmallVector(SmallVector&& other) noexcept : SmallVector{} { take(other); }
     SmallVector& operator=(const SmallVector& other) {
         if (this == &other) return *this;
         clear();
-        append(other);
+        append(other.data_, other.size_);
         return *this;
     }
     SmallVector& operator=(SmallVector&& other) noexcept {
@@ -53,27 +61,37 @@ class SmallVector {
     [[nodiscard]] const T* begin() const noexcept { return data_; }
     [[nodiscard]] const T* end() const noexcept { return data_ + size_; }
     [[nodiscard]] const T& front() const noexcept { return (*this)[0]; }
-    // A span checks the index if the standard library's assertions are on.
-    [[nodiscard]] T& operator[](std::size_t i) noexcept { return std::span<T>{data_, size_}[i]; }
-    [[nodiscard]] const T& operator[](std::size_t i) const noexcept { return std::span<T>{data_, size_}[i]; }
-
-    void push_back(T value) {
-        reserve(size() + 1);
-        ::new (end()) T(std::move(value));
-        ++size_;
+    [[nodiscard]] const T& back() const noexcept { return (*this)[size() - 1]; }
+    [[nodiscard]] T& operator[](std::size_t i) noexcept { return data_[checked_index(i, data_, size_)]; }
+    [[nodiscard]] const T& operator[](std::size_t i) const noexcept {
+        return data_[checked_index(i, data_, size_)];
     }
 
+    void push_back(T value) {
+        if (size_ == capacity_) grow(size() + 1);
+        ::new (data_ + size_) T(std::move(value));
+        ++size_;
+    }
+    void pop_back() noexcept { data_[checked_index(--size_, data_, capacity_)].~T(); }
+
     /// The values must not be this vector's own.
-    void append(std::span<const T> values) {
-        reserve(size() + values.size());
-        std::uninitialized_copy_n(values.data(), values.size(), end());
-        size_ += static_cast<std::uint32_t>(values.size());
+    void append(std::span<const T> values) { append(values.data(), values.size()); }
+
+    void reserve(std::size_t count) {
+        if (count > capacity_) grow(count);
+    }
+
+    /// Keeps the memory, for a list that fills again.
+    void drop_all() noexcept {
+        while (size_ > 0) pop_back();
     }
 
     /// Also frees the memory.
     void clear() noexcept {
-        std::destroy_n(data_, size_);
-        if (capacity_ != InPlace) std::allocator<T>{}.deallocate(data_, capacity_);
+        if constexpr (!std::is_trivially_destructible_v<T>) {
+            for (std::uint32_t i = 0; i < size_; ++i) data_[i].~T();
+        }
+        if (capacity_ != InPlace) ::operator delete(data_);
         reset();
     }
 
@@ -82,14 +100,21 @@ class SmallVector {
     }
 
    private:
-    void reserve(std::size_t count) {
-        if (count > capacity_) grow(count);
+    void append(const T* values, std::size_t count) {
+        reserve(size() + count);
+        if constexpr (std::is_trivially_copyable_v<T>) {
+            if (count != 0) std::memcpy(static_cast<void*>(data_ + size_), values, count * sizeof(T));
+            size_ += static_cast<std::uint32_t>(count);
+        } else {
+            for (std::size_t i = 0; i < count; ++i, ++size_) ::new (data_ + size_) T(values[i]);
+        }
     }
 
-    [[gnu::noinline]] void grow(std::size_t count) {
+    [[gnu::cold, gnu::noinline]] void grow(std::size_t count) {
         const std::size_t capacity = std::max(count, 2 * size());
-        if (capacity > UINT32_MAX) throw std::bad_alloc{};
-        T* const larger = std::allocator<T>{}.allocate(capacity);
+        static_assert(alignof(T) <= __STDCPP_DEFAULT_NEW_ALIGNMENT__);
+        if (capacity > std::min<std::size_t>(UINT32_MAX, PTRDIFF_MAX / sizeof(T))) throw std::bad_alloc{};
+        T* const larger = static_cast<T*>(::operator new(capacity * sizeof(T)));
         const std::uint32_t size = size_;
         move_elements_to(larger);
         clear();

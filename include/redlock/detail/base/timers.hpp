@@ -24,16 +24,15 @@ struct Timer : Counted {
     std::array<std::size_t, TimePoint::reading_count> heap_positions{};
 };
 
-/// Orders entries by deadline and keeps them alive. `Entry` derives from Timer.
+/// Orders entries by deadline and keeps them alive.
 ///
 /// It has one heap per reading of the clock, because a deadline has passed as soon as any reading
 /// says so, and the readings may order the entries differently. Unlike std::priority_queue it can remove
 /// any entry.
-template <class Entry>
-class Timers {
+class AnyTimers {
    public:
     [[nodiscard]] bool empty() const noexcept { return heaps_[0].empty(); }
-    [[nodiscard]] bool has(const Entry& entry) const noexcept { return entry.heap_positions[0] != 0; }
+    [[nodiscard]] bool has(const Timer& entry) const noexcept { return entry.heap_positions[0] != 0; }
 
     /// Returns the time at which the first entry is due. Requires !empty().
     [[nodiscard]] TimePoint next_due() const {
@@ -44,20 +43,20 @@ class Timers {
     }
 
     /// Returns the earliest entry by the first reading. Requires !empty().
-    [[nodiscard]] Ref<Entry> earliest() const { return heaps_[0].front().entry; }
+    [[nodiscard]] Timer* earliest() const { return heaps_[0].front().entry.get(); }
 
     /// Returns entry `i` modulo the size, in no particular order. Requires !empty().
-    [[nodiscard]] Ref<Entry> at(std::size_t i) const { return heaps_[0][i % heaps_[0].size()].entry; }
+    [[nodiscard]] Timer* at(std::size_t i) const { return heaps_[0][i % heaps_[0].size()].entry.get(); }
 
     /// Returns an entry whose deadline has passed, or null.
-    [[nodiscard]] Ref<Entry> due(const TimePoint& now) const {
+    [[nodiscard]] Timer* due(const TimePoint& now) const {
         for (const Heap& heap : heaps_) {
-            if (!heap.empty() && has_passed(heap.front().deadline, now)) return heap.front().entry;
+            if (!heap.empty() && has_passed(heap.front().deadline, now)) return heap.front().entry.get();
         }
         return nullptr;
     }
 
-    void add(Ref<Entry> entry) {
+    void add(Ref<Timer> entry) {
         REDLOCK_ASSERT(!has(*entry));
         for (Heap& heap : heaps_) {  // reserve first, so that the entry is in no heap if memory runs out
             if (heap.size() == heap.capacity()) heap.reserve(2 * heap.size() + 1);
@@ -66,13 +65,13 @@ class Timers {
         push(0, std::move(entry));
     }
 
-    void remove(Entry& entry) {
+    void remove(Timer& entry) {
         if (!has(entry)) return;
-        for (std::size_t h = heaps_.size(); h-- > 0;) remove(h, entry);
+        for (std::size_t h = heaps_.size(); h-- > 0;) pull(h, entry);
     }
 
     /// A changed deadline has no effect until this is called. Does nothing if the entry is not scheduled.
-    void update(Entry& entry) {
+    void update(Timer& entry) {
         if (!has(entry)) return;
         for (std::size_t h = 0; h < heaps_.size(); ++h) {
             const std::size_t at = entry.heap_positions[h] - 1;
@@ -84,7 +83,7 @@ class Timers {
     /// Has a copy of the deadline, so that a comparison need not load the entry.
     struct Item {
         TimePoint deadline{};
-        Ref<Entry> entry;
+        Ref<Timer> entry;
     };
     using Heap = std::vector<Item>;
 
@@ -95,16 +94,16 @@ class Timers {
         return a.reading(h) < b.reading(h);
     }
 
-    void push(std::size_t h, Ref<Entry> entry) {
+    void push(std::size_t h, Ref<Timer> entry) {
         heaps_[h].emplace_back();
         place(h, heaps_[h].size() - 1, {entry->deadline, std::move(entry)});
     }
 
-    void remove(std::size_t h, Entry& entry) {
+    void pull(std::size_t h, Timer& entry) {
         Heap& heap = heaps_[h];
         const std::size_t at = std::exchange(entry.heap_positions[h], 0) - 1;
         REDLOCK_ASSERT(at < heap.size() && heap[at].entry.get() == &entry);
-        const Ref<Entry> removed = std::move(heap[at].entry);
+        const Ref<Timer> removed = std::move(heap[at].entry);
         Item last = std::move(heap.back());
         heap.pop_back();
         if (at < heap.size()) place(h, at, std::move(last));
@@ -134,6 +133,27 @@ class Timers {
     }
 
     std::array<Heap, TimePoint::reading_count> heaps_;
+};
+
+/// AnyTimers whose entries are all of the class `Entry`, which derives from Timer.
+template <class Entry>
+class Timers : private AnyTimers {
+   public:
+    using AnyTimers::empty;
+    using AnyTimers::has;
+    using AnyTimers::next_due;
+    using AnyTimers::remove;
+    using AnyTimers::update;
+
+    [[nodiscard]] Ref<Entry> earliest() const { return as_entry(AnyTimers::earliest()); }
+    [[nodiscard]] Ref<Entry> at(std::size_t i) const { return as_entry(AnyTimers::at(i)); }
+    [[nodiscard]] Ref<Entry> due(const TimePoint& now) const { return as_entry(AnyTimers::due(now)); }
+    void add(Ref<Entry> entry) { AnyTimers::add(std::move(entry)); }
+
+   private:
+    [[nodiscard]] static Ref<Entry> as_entry(Timer* timer) noexcept {
+        return Ref<Entry>{static_cast<Entry*>(timer)};
+    }
 };
 
 }}}  // namespace redlock::detail

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -34,8 +33,10 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 }
 
 inline void add_once(std::vector<std::string>& sorted, const std::string& owner) {
-    const auto place = std::lower_bound(sorted.begin(), sorted.end(), owner);
-    if (place == sorted.end() || *place != owner) sorted.insert(place, owner);
+    if (std::binary_search(sorted.begin(), sorted.end(), owner)) return;
+    sorted.push_back(owner);
+    for (std::size_t i = sorted.size() - 1; i > 0 && owner < sorted[i - 1]; --i)
+        sorted[i].swap(sorted[i - 1]);
 }
 
 /// If the node has no key, its vote is the one that an attempt would get, as far as we can tell.
@@ -45,9 +46,10 @@ inline void add_once(std::vector<std::string>& sorted, const std::string& owner)
     if (ballot.values.size() != 2) return node;
     if (ballot.vote == Vote::granted) node.holder = std::exchange(node.report.detail, {});
     if (constexpr std::string_view readers = "readers "; node.holder.starts_with(readers)) {
-        std::uint32_t count = 0;
-        std::from_chars(node.holder.data() + readers.size(), node.holder.data() + node.holder.size(), count);
-        node.readers = count;
+        const std::string_view rest = std::string_view{node.holder}.substr(readers.size());
+        std::uint64_t count = 0;
+        if (read_number(rest.substr(0, rest.find_first_not_of("0123456789")), count) && count <= UINT32_MAX)
+            node.readers = static_cast<std::uint32_t>(count);
         for (std::size_t end = node.holder.rfind(' '); end >= readers.size(); end = node.holder.rfind(' ')) {
             add_once(node.reader_owners, shown_owner(std::string_view{node.holder}.substr(end + 1), options));
             node.holder.resize(end);
@@ -120,8 +122,9 @@ inline void conclude(Inspection& inspection) {
 [[nodiscard]] inline Inspection inspection_of(std::vector<NodeReport> reports, const Ballots& ballots,
                                               const Options& options) {
     Inspection inspection;
+    inspection.nodes = std::vector<Inspection::Node>(reports.size());
     for (std::size_t i = 0; i < reports.size(); ++i) {
-        inspection.nodes.push_back(inspected_node(std::move(reports[i]), ballots[i], options));
+        inspection.nodes[i] = inspected_node(std::move(reports[i]), ballots[i], options);
     }
     conclude(inspection);
     const auto cut = [](std::vector<std::string>& owners) {
@@ -134,13 +137,15 @@ inline void conclude(Inspection& inspection) {
 
 /// Asks all nodes about a resource, and waits for every answer.
 template <class = Lazy>
-Task<Inspection> gather_inspection(Scheduler& scheduler, const RoundFactory& rounds, std::string resource) {
+[[gnu::cold]] Task<Inspection> gather_inspection(Scheduler& scheduler, const RoundFactory& rounds,
+                                                 std::string resource) {
     const auto connect_by = scheduler.now() + scheduler.options().connect_timeout;
     auto round = rounds.peek(resource);
     round->if_unconnected = IfUnconnected::defer;
     if (co_await scheduler.verdict_of(round, nullptr) == Verdict::deferred) {
-        const auto rebuild = [&](Verdict /*waited*/) { return rounds.peek(resource); };
-        co_await scheduler.send_when_connected(round, connect_by, nullptr, rebuild);
+        co_await scheduler.connections_until(connect_by, nullptr);
+        round = rounds.peek(resource);
+        co_await scheduler.verdict_of(round, nullptr);
     }
     co_return inspection_of(scheduler.nodes().reports(round->ballots), round->ballots, scheduler.options());
 }

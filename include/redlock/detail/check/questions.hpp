@@ -13,6 +13,7 @@
 
 #include "redlock/check.hpp"
 #include "redlock/detail/base/fields.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/uri.hpp"
 #include "redlock/detail/nodes/eligibility.hpp"
 #include "redlock/detail/nodes/node_lists.hpp"
@@ -197,7 +198,7 @@ struct NodeFacts {
     std::optional<std::chrono::seconds> replica_lag{};  ///< likewise, its min-replicas-max-lag
     bool has_time_in_scripts = true;
     std::string seed_faults{};  ///< what is wrong with that cluster's seeds
-    std::vector<OtherList> other_lists{};
+    SmallVector<OtherList, 1> other_lists{};
     std::string lists_key{};
     std::string lists_refusal{};  ///< set if the user may not use that key, or it has foreign data
 

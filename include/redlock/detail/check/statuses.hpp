@@ -53,7 +53,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Asks all nodes for their time, unless Options::ask_nodes forbids it, and returns their statuses.
 template <class = Lazy>
-Task<std::vector<NodeStatus>> gather_statuses(Scheduler& scheduler) {
+[[gnu::cold]] Task<std::vector<NodeStatus>> gather_statuses(Scheduler& scheduler) {
     const auto connect_by = scheduler.now() + scheduler.options().connect_timeout;
     co_await scheduler.next_turn(nullptr);
     if (scheduler.nodes().connect_quorum() == Sent::connecting)
@@ -64,9 +64,9 @@ Task<std::vector<NodeStatus>> gather_statuses(Scheduler& scheduler) {
     round->patience.emplace();
     round->wait_for = WaitFor::all;
     if (scheduler.options().ask_nodes) co_await scheduler.verdict_of(round, nullptr);
-    std::vector<NodeStatus> statuses;
+    std::vector<NodeStatus> statuses(scheduler.size());
     for (std::size_t i = 0; i < scheduler.size(); ++i)
-        statuses.push_back(status_of(scheduler, i, round->ballots[i]));
+        statuses[i] = status_of(scheduler, i, round->ballots[i]);
     co_return statuses;
 }
 

@@ -16,6 +16,7 @@
 #include "redlock/detail/base/hash.hpp"
 #include "redlock/detail/base/ignore_exceptions.hpp"
 #include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/events.hpp"
@@ -58,7 +59,8 @@ inline constexpr std::size_t most_name_bytes = std::size_t{1} << 20U;
         return too_large("the names of the resources have ", bytes, " bytes in total", most_name_bytes);
     }
     if (names.size() == 1) return std::nullopt;
-    std::vector<std::string_view> sorted{names.begin(), names.end()};
+    SmallVector<std::string_view, 6> sorted(names.size());
+    for (std::size_t i = 0; i < names.size(); ++i) sorted[i] = names[i];
     std::sort(sorted.begin(), sorted.end());
     for (std::size_t i = 1; i < sorted.size(); ++i) {
         if (sorted[i] == sorted[i - 1]) return invalid(joined({in_quotes(sorted[i]), " is listed twice"}));

@@ -14,6 +14,7 @@
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/recycler.hpp"
+#include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/client/task_waiter.hpp"
@@ -99,7 +100,7 @@ class AsyncCalls {
     [[nodiscard]] Executor tracked(Executor executor) {
         return [this, executor = std::move(executor)](std::function<void()> work) {
             const Resumed inside{*this};
-            const auto posted = std::make_shared<Posted>(*this, std::move(work));
+            const auto posted = make_ref<Posted>(*this, std::move(work));
             executor([posted] { posted->run(); });
             posted->on_posted();
         };
@@ -172,7 +173,7 @@ class AsyncCalls {
 
    private:
     /// Work that was given to an executor. It is counted until it runs or is dropped.
-    class Posted {
+    class Posted final : public Counted {
        public:
         Posted(AsyncCalls& calls, std::function<void()> work)
             : calls_{calls}, work_{std::move(work)}, posters_{Resumed::here(calls)} {
@@ -180,7 +181,7 @@ class AsyncCalls {
         }
         Posted(const Posted&) = delete;
         Posted& operator=(const Posted&) = delete;
-        ~Posted() {
+        ~Posted() override {
             if (is_queued_) --calls_.unsettled_;
         }
 

@@ -2,7 +2,6 @@
 // Implements sync_wait(): a thread waits for a task, and meanwhile drives the Redlocks that the task uses.
 #pragma once
 
-#include <algorithm>
 #include <chrono>
 #include <condition_variable>
 #include <cstddef>
@@ -11,12 +10,12 @@
 #include <memory>
 #include <mutex>
 #include <utility>
-#include <vector>
 
 #include "redlock/detail/base/inline.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/recycler.hpp"
 #include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/client/async_call.hpp"
 #include "redlock/task.hpp"
@@ -39,17 +38,17 @@ class WorkQueue final : public Counted {
     void on_call_begun(Drivable engine) {
         const std::lock_guard lock{mutex_};
         if (is_closed_) return;
-        Drivable* known = find(engine.self);
-        if (known == nullptr) known = &engines_.emplace_back(std::move(engine));
-        if (known->calls++ == 0) change_.request_stop();
+        const void* const self = engine.self;
+        if (find(self) == nullptr) engines_.push_back(std::move(engine));
+        if (find(self)->calls++ == 0) change_.request_stop();
     }
     void on_call_ended(const void* self) noexcept {
         const std::lock_guard lock{mutex_};
         if (Drivable* known = find(self)) --known->calls;
     }
     /// Returns the Redlocks on which the task has calls in progress, and forgets the others.
-    [[nodiscard]] std::vector<Drivable> busy_engines() {
-        std::vector<Drivable> all;  // destroyed after the unlock, because it may be a Client's last owner
+    [[nodiscard]] SmallVector<Drivable, 1> busy_engines() {
+        SmallVector<Drivable, 1> all;  // destroyed after the unlock, because it may be a Client's last owner
         const std::lock_guard lock{mutex_};
         all = engines_;
         drop_if(engines_, [](const Drivable& engine) { return engine.calls == 0; });
@@ -72,19 +71,19 @@ class WorkQueue final : public Counted {
     }
     /// Runs all queued work. Returns true if the task has ended; the queue then accepts no more work.
     [[nodiscard]] bool run() {
-        std::vector<Drivable> forgotten;  // destroyed after the unlock, as in busy_engines()
+        SmallVector<Drivable, 1> forgotten;  // destroyed after the unlock, as in busy_engines()
         std::unique_lock lock{mutex_};
         while (!work_.empty()) run(work_.begin(), lock);
         is_closed_ = has_ended_;
-        if (is_closed_) forgotten.swap(engines_);
+        if (is_closed_) forgotten = std::move(engines_);
         return has_ended_;
     }
 
     void run_one_of(const void* owner) {
         std::unique_lock lock{mutex_};
-        const auto is_its = [owner](const Item& item) { return item.owner == owner; };
-        const auto found = std::find_if(work_.begin(), work_.end(), is_its);
-        if (found != work_.end()) run(found, lock);
+        for (auto item = work_.begin(); item != work_.end(); ++item) {
+            if (item->owner == owner) return run(item, lock);
+        }
     }
 
     /// Returns a token that stops when there is something to do.
@@ -118,7 +117,7 @@ class WorkQueue final : public Counted {
 
     std::mutex mutex_;
     std::list<Item> work_;
-    std::vector<Drivable> engines_;
+    SmallVector<Drivable, 1> engines_;
     std::stop_source change_;
     bool has_ended_ = false;
     bool is_closed_ = false;
@@ -136,10 +135,10 @@ class TaskWaiter final : private TaskDone {
     void wait_for(TaskBase& task) {
         Recycler recycler;
         task.start(*this);
-        std::vector<Drivable> engines;
+        SmallVector<Drivable, 1> engines;
         while (!queue_->run()) {
             const std::stop_token changed = queue_->change();
-            if (std::vector<Drivable> busy = queue_->busy_engines(); !busy.empty()) {
+            if (SmallVector<Drivable, 1> busy = queue_->busy_engines(); !busy.empty()) {
                 engines = std::move(busy);
             } else if (engines.size() > 1) {
                 engines.pop_back();  // between calls, drive only one, which needs no polling

@@ -7,7 +7,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <memory>
 #include <utility>
 #include <vector>
 
@@ -15,6 +14,7 @@
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/ring.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/options.hpp"
@@ -47,6 +47,8 @@ enum class Role : std::uint8_t {
     alone,     ///< it runs no callbacks, because the code that destroys a Lock does not expect them
     finisher,  ///< like a caller, but it returns once the engine is idle, or another thread can drive
 };
+
+using ExecutorPtr = Ref<const CountedValue<Executor>>;
 
 /// One call of the library, blocking or asynchronous. The engine's mutex guards the fields, unless a comment
 /// says otherwise.
@@ -81,18 +83,21 @@ struct Call {
     Callback* callback = nullptr;  ///< if set, the thread runs it, and then the call continues
 
     // An asynchronous call sets these before it starts, so reading them needs no mutex.
-    std::shared_ptr<const Executor> executor{};  ///< runs its callbacks; may be null
-    const Counted* owner = nullptr;              ///< keeps the call alive
+    ExecutorPtr executor{};          ///< runs its callbacks; may be null
+    const Counted* owner = nullptr;  ///< keeps the call alive
+};
+
+struct OnceFlag final : Counted {
+    std::atomic<bool> is_set{false};
 };
 
 /// Posts `work` to the executor, to run exactly once, even if the executor throws after accepting it. If
 /// there is no executor, or it throws before accepting (a full queue), this thread does the work.
 template <class Work>
-void run_by(const std::shared_ptr<const Executor>& executor, Work work) noexcept {
+void run_by(const ExecutorPtr& executor, Work work) noexcept {
     if (executor == nullptr) return work();
-    const auto is_begun = std::make_shared<std::atomic<bool>>(false);
-    const auto once = [is_begun, work = std::move(work)]() mutable {
-        if (!is_begun->exchange(true)) work();
+    const auto once = [flag = make_ref<OnceFlag>(), work = std::move(work)]() mutable {
+        if (!flag->is_set.exchange(true)) work();
     };
     try {
         (*executor)(once);
@@ -146,14 +151,14 @@ class Inbox {
             call.is_cancelling = false;
             call.cancelled = true;
             if (call.current == nullptr) continue;
-            cancelled.emplace_back(static_cast<Suspended*>(call.current));
+            cancelled.push_back(SuspendedPtr{static_cast<Suspended*>(call.current)});
         }
     }
 
    private:
     Ring<SuspendedPtr> started_;
     SuspendedPtr resumed_;  ///< a stack, linked through next_resumed
-    std::vector<Call*> cancelled_;
+    SmallVector<Call*, 4> cancelled_;
 };
 
 }}}  // namespace redlock::detail

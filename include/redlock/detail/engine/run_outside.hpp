@@ -43,13 +43,13 @@ class RunOutside final : private Callback {
    private:
     /// Resumes the coroutine exactly once, even if the executor drops the work. It flushes the inbox, because
     /// no thread may be driving by then.
-    class Resumption {
+    class Resumption final : public Counted {
        public:
         explicit Resumption(RunOutside& from)
             : owner_{from.call_->owner}, engine_{from.engine_}, suspended_{from.suspended_} {}
         Resumption(const Resumption&) = delete;
         Resumption& operator=(const Resumption&) = delete;
-        ~Resumption() { resume(); }
+        ~Resumption() override { resume(); }
 
         void resume() noexcept {
             if (!suspended_) return;
@@ -64,8 +64,8 @@ class RunOutside final : private Callback {
     };
 
     void run() noexcept override {
-        const std::shared_ptr<const Executor> executor = call_->executor;
-        run_by(executor, [this, resumption = std::make_shared<Resumption>(*this)] {
+        const ExecutorPtr executor = call_->executor;
+        run_by(executor, [this, resumption = make_ref<Resumption>(*this)] {
             work();
             resumption->resume();
         });

@@ -126,22 +126,10 @@ class Scheduler : protected TransportEvents, private NodesEvents {
     /// Resumes on the driver, after it has written what was submitted and read what has arrived.
     [[nodiscard]] Awaitable<> after_io() { return sleep_until(now(), nullptr); }
 
-    /// Resumes when a quorum is connected, when no more connections are expected, or at `when`.
+    /// Resumes when a quorum is connected, when no more connections are expected, or at `when`. If a round
+    /// was deferred, await this and then build a new round, which has a fresh start time (R1, R5, R22).
     [[nodiscard]] Awaitable<> connections_until(TimePoint when, Call* call) {
         return suspend(Kind::connections, when, call);
-    }
-
-    /// Call it after a round was deferred. It waits for connections until `connect_by`, and then replaces
-    /// `round` by the one that `rebuild` returns, with a fresh start time (R1, R5, R22). `rebuild` gets the
-    /// verdict of the wait. If `rebuild` returns null, nothing is sent, and the result is Verdict::deferred.
-    template <class AnyRound, class Rebuild>
-    Task<Verdict> send_when_connected(Ref<AnyRound>& round, TimePoint connect_by, Call* call,
-                                      const Rebuild& rebuild) {
-        const Verdict waited = co_await connections_until(connect_by, call);
-        Ref<AnyRound> again = rebuild(waited);
-        if (!again) co_return Verdict::deferred;
-        round = std::move(again);
-        co_return co_await verdict_of(round, call);
     }
 
     /// Resumes at the deadline, or earlier through resume() or resume_soon().

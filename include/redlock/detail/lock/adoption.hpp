@@ -36,17 +36,15 @@ class Adoption {
 
     /// Succeeds if a quorum has the token. If no fencing tokens were handed over, it takes new ones, like an
     /// acquire, because the values in the counters may be another holder's.
-    Task<Result<LeasePtr>> adopt(LockSpecPtr spec, Token token, Fences fences, std::chrono::milliseconds ttl,
-                                 Call* call = nullptr) {
+    [[gnu::cold]] Task<Result<LeasePtr>> adopt(LockSpecPtr spec, Token token, Fences fences,
+                                               std::chrono::milliseconds ttl, Call* call = nullptr) {
         Slot slot = Slot::for_new_lock(scheduler_, call, std::nullopt);
         const Verdict admitted = co_await slot;
         if (admitted != Verdict::success) co_return not_admitted(*spec, admitted);
         const auto grant = make_ref<Grant>(std::move(token), scheduler_.size());
         RoundPtr round;
         if (spec->is_fenced() && fences.empty()) {
-            const auto take_fences = [&](Verdict /*waited*/) {
-                return rounds_.adopt(*spec, grant->token, ttl);
-            };
+            const auto take_fences = [&] { return rounds_.adopt(*spec, grant->token, ttl); };
             const Verdict verdict = co_await ask(round, take_fences, call);
             fences = agreed_fences(round->ballots, spec->counter_count());
             if (needs_commit(verdict, *spec, fences))
@@ -55,9 +53,7 @@ class Adoption {
             if (auto failure = failure_in(*spec, *grant, *round)) co_return *std::move(failure);
             rounds_.note_fences(fences);
         }
-        const auto extend = [&](Verdict /*waited*/) {
-            return rounds_.extend_adopted(*spec, grant, ttl, fences);
-        };
+        const auto extend = [&] { return rounds_.extend_adopted(*spec, grant, ttl, fences); };
         co_await ask(round, extend, call);
         slot.learn_from(*round->summary);
         if (auto failure = failure_in(*spec, *grant, *round)) co_return *std::move(failure);
@@ -74,13 +70,15 @@ class Adoption {
    private:
     /// Sends the round that `build` returns, once a quorum is connected.
     template <class Build>
-    Task<Verdict> ask(RoundPtr& round, const Build& build, Call* call) {
+    [[gnu::cold]] Task<Verdict> ask(RoundPtr& round, const Build& build, Call* call) {
         const TimePoint connect_by = scheduler_.now() + scheduler_.options().connect_timeout;
-        round = build(Verdict::success);
+        round = build();
         round->if_unconnected = IfUnconnected::defer;
         const Verdict verdict = co_await scheduler_.verdict_of(round, call);
         if (verdict != Verdict::deferred) co_return verdict;
-        co_return co_await scheduler_.send_when_connected(round, connect_by, call, build);
+        co_await scheduler_.connections_until(connect_by, call);
+        round = build();
+        co_return co_await scheduler_.verdict_of(round, call);
     }
 
     [[nodiscard]] std::optional<Failure> failure_in(const LockSpec& spec, Grant& grant, const Round& round) {

@@ -175,7 +175,7 @@ class Algorithm {
 
     /// Stops holding the lease and leaves its keys for another client to adopt. Returns false if the lease
     /// cannot be handed over. If it is lost, this releases the keys that may be left.
-    Task<bool> hand_over(LeasePtr lease) {
+    [[gnu::cold]] Task<bool> hand_over(LeasePtr lease) {
         const TimePoint began = scheduler_.now();
         const std::optional<LeaseState> before = lease->begin_hand_over(began);
         if (!before || before == LeaseState::released) co_return false;
@@ -220,18 +220,18 @@ class Algorithm {
     }
 
     /// Waits for connections, then rebuilds and sends a deferred round, unless the call is cancelled first.
-    Task<Verdict> ask_when_connected(RoundPtr& round, const LockSpec& spec, const GrantPtr& grant,
-                                     Attempt& attempt, AttemptTiming& timing, Call* call) {
-        const auto rebuild = [&](Verdict waited) -> RoundPtr {
-            if (waited == Verdict::cancelled) return nullptr;
-            timing.connect_by = scheduler_.now();
-            // The logins have measured how far away the nodes are.
-            const TimePoint full = timing.connect_by + least_time(spec.awaited(), attempt);
-            if (has_passed(timing.latest, full)) timing.latest = full;
-            attempt.arbiter.reset();
-            return rounds_.acquire(spec, grant, attempt, timing);
-        };
-        co_return co_await scheduler_.send_when_connected(round, timing.connect_by, call, rebuild);
+    [[gnu::cold]] Task<Verdict> ask_when_connected(RoundPtr& round, const LockSpec& spec,
+                                                   const GrantPtr& grant, Attempt& attempt,
+                                                   AttemptTiming& timing, Call* call) {
+        const Verdict waited = co_await scheduler_.connections_until(timing.connect_by, call);
+        if (waited == Verdict::cancelled) co_return Verdict::deferred;
+        timing.connect_by = scheduler_.now();
+        // The logins have measured how far away the nodes are.
+        const TimePoint full = timing.connect_by + least_time(spec.awaited(), attempt);
+        if (has_passed(timing.latest, full)) timing.latest = full;
+        attempt.arbiter.reset();
+        round = rounds_.acquire(spec, grant, attempt, timing);
+        co_return co_await scheduler_.verdict_of(round, call);
     }
 
     void report_attempt(const LockSpecPtr& spec, const Round& round, std::optional<errc> failure,
@@ -340,7 +340,7 @@ class Algorithm {
     // ---- helpers of release() ----------------------------------------------------------------------
 
     /// Sends a cancelled release anyway. It waits for a slot, so that thousands cannot flood the nodes.
-    Task<> resend_release(LeasePtr lease) {
+    [[gnu::cold]] Task<> resend_release(LeasePtr lease) {
         Slot slot = Slot::for_release(scheduler_, scheduler_.detached_call());
         co_await slot;
         const RoundPtr round = rounds_.release(*lease);

@@ -7,9 +7,10 @@
 #include <mutex>
 #include <optional>
 #include <utility>
-#include <vector>
 
 #include "redlock/detail/base/assert.hpp"
+#include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/nodes/round.hpp"
 
@@ -89,8 +90,8 @@ class ChangeQueue {
             state_ = State::free;
             return nullptr;
         }
-        SuspendedPtr first = std::move(waiting_.front());
-        waiting_.erase(waiting_.begin());
+        SuspendedPtr first = std::move(waiting_[0]);
+        drop_at(waiting_, 0);
         return first;
     }
 
@@ -104,7 +105,7 @@ class ChangeQueue {
     std::mutex& mutex_;
     State state_ = State::free;
     std::uint32_t begun_ = 0;
-    std::vector<SuspendedPtr> waiting_;  ///< usually empty
+    SmallVector<SuspendedPtr, 1> waiting_;  ///< usually empty
 };
 
 }}}  // namespace redlock::detail

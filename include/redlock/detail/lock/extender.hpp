@@ -4,12 +4,12 @@
 
 #include <chrono>
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <string>
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/lazy.hpp"
+#include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/scope_exit.hpp"
 #include "redlock/detail/engine/slot.hpp"
 #include "redlock/detail/lock/failures.hpp"
@@ -22,7 +22,8 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// Waits until the earlier changes have ended, and calls `begin()` again. Use it if `begin()` has returned
 /// `busy`. The earlier changes end within the validity, so this wait does too.
 template <class Begin>
-Task<ChangeStart> begin_in_order(Scheduler& scheduler, Lease& lease, Change& change, const Begin& begin) {
+[[gnu::cold]] Task<ChangeStart> begin_in_order(Scheduler& scheduler, Lease& lease, Change& change,
+                                               const Begin& begin) {
     // Only the driver may use the queue. The running change may have finished by then.
     co_await scheduler.next_turn(nullptr);
     if (const ChangeStart start = begin(); start != ChangeStart::busy) co_return start;
@@ -84,12 +85,12 @@ class Extender {
         if (!round.tally.is_denied() && if_unknown == IfUnknown::keep)
             return failure_of(round.verdict == Verdict::cancelled ? errc::cancelled : errc::unknown, spec,
                               round);
-        std::shared_ptr<const Failure> reason;
+        FailurePtr reason;
         const ScopeExit revoke{[&] {  // also if there is no memory for the reason
             grant.revoke(reason);
             events_.on_revoked(spec, grant);
         }};
-        reason = std::make_shared<const Failure>(failure_of(errc::lost, spec, round));
+        reason = make_ref<CountedValue<Failure>>(failure_of(errc::lost, spec, round));
         return *reason;
     }
 
@@ -119,12 +120,12 @@ class Extender {
         if (!has_passed(connect_by, extension.started)) round->if_unconnected = IfUnconnected::defer;
         const Verdict verdict = co_await scheduler_.verdict_of(round, call);
         if (verdict == Verdict::deferred) {
-            const auto rebuild = [&](Verdict /*waited*/) {
-                extension.change.deadline = rounds_.end_of(first_of(scheduler_.now(), connect_by), patience);
-                return lease->is_valid_at(scheduler_.now()) ? rounds_.extend(*lease, extension) : nullptr;
-            };
-            const TimePoint until = first_of(connect_by, extension.valid_until);
-            co_await scheduler_.send_when_connected(round, until, call, rebuild);
+            co_await scheduler_.connections_until(first_of(connect_by, extension.valid_until), call);
+            extension.change.deadline = rounds_.end_of(first_of(scheduler_.now(), connect_by), patience);
+            if (lease->is_valid_at(scheduler_.now())) {
+                round = rounds_.extend(*lease, extension);
+                co_await scheduler_.verdict_of(round, call);
+            }
         }
         // If a raise was pending, that round has only completed it (R75).
         if (extension.may_shorten && round->raise_to != 0 && round->verdict == Verdict::success) {
@@ -150,7 +151,7 @@ class Extender {
         if (!result) {
             const bool was_cut_short =
                 round.verdict == Verdict::timed_out && has_passed(extension.valid_until, round.deadline);
-            lease->note_failure(std::make_shared<const Failure>(result.error()), was_cut_short);
+            lease->note_failure(make_ref<CountedValue<Failure>>(result.error()), was_cut_short);
         }
         const bool is_moot = extension.is_renewal() && lease->state() == LeaseState::released;
         if (reporter_ && !is_moot)
@@ -165,7 +166,7 @@ class Extender {
         if (!scheduler_.nodes().have_been_silent(patience)) return false;
         Ballots ballots(scheduler_.size());
         for (std::size_t i = 0; i < ballots.size(); ++i) ballots[i] = scheduler_.nodes()[i].expected_vote();
-        const auto failure = std::make_shared<const Failure>(
+        const auto failure = make_ref<CountedValue<Failure>>(
             errc::unknown, joined({describe(*lease.spec), " waits for the answers to earlier renewals"}),
             scheduler_.reports(ballots));
         lease.note_failure(failure);

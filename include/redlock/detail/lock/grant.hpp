@@ -7,16 +7,18 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <memory>
 #include <utility>
 
 #include "redlock/detail/base/assert.hpp"
+#include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/lock/renewal_state.hpp"
 #include "redlock/detail/lock/will_entry.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/token.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
+
+using FailurePtr = Ref<const CountedValue<Failure>>;
 
 /// The largest fencing counter at which a node still accepts the token's extensions and restores (R52). It
 /// starts at the last fencing token that the acquire reserved. If a rival's failed attempt takes a node's
@@ -132,9 +134,9 @@ class Grant final : public KeyRecords {
     /// Returns true if the token is lost. Each of its leases is then lost too.
     [[nodiscard]] bool is_revoked() const noexcept { return is_revoked_; }
     /// Returns the reason, or null if memory ran out. Requires is_revoked().
-    [[nodiscard]] const std::shared_ptr<const Failure>& revocation() const noexcept { return revocation_; }
+    [[nodiscard]] const FailurePtr& revocation() const noexcept { return revocation_; }
 
-    void revoke(std::shared_ptr<const Failure> reason) noexcept {
+    void revoke(FailurePtr reason) noexcept {
         if (is_revoked_) return;
         revocation_ = std::move(reason);
         is_revoked_ = true;
@@ -153,7 +155,7 @@ class Grant final : public KeyRecords {
 
    private:
     // Only revoke() writes these members. Setting the flag publishes the reason to other threads.
-    std::shared_ptr<const Failure> revocation_;
+    FailurePtr revocation_;
     std::atomic<bool> is_revoked_{false};
 };
 

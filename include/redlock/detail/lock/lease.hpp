@@ -8,7 +8,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <limits>
-#include <memory>
 #include <mutex>
 #include <optional>
 #include <utility>
@@ -376,13 +375,13 @@ class Lease : public RenewalState {
 
     /// Records why an extension failed. If the end of the validity cut the round short, an earlier failure
     /// tells more and is kept.
-    void note_failure(std::shared_ptr<const Failure> failure, bool was_cut_short = false) {
+    void note_failure(FailurePtr failure, bool was_cut_short = false) {
         const std::lock_guard lock{mutex_};
         if (!failure_ || !was_cut_short) failure_ = std::move(failure);
     }
 
     /// Returns why the grant was revoked or the last extension failed, or null if neither has happened.
-    [[nodiscard]] std::shared_ptr<const Failure> failure() const {
+    [[nodiscard]] FailurePtr failure() const {
         const std::lock_guard lock{mutex_};
         return last_failure();
     }
@@ -434,7 +433,7 @@ class Lease : public RenewalState {
     [[nodiscard]] LeaseState current_state() const noexcept {
         return state_ == LeaseState::held && is_revoked() ? LeaseState::lost : state_;
     }
-    [[nodiscard]] const std::shared_ptr<const Failure>& last_failure() const noexcept {
+    [[nodiscard]] const FailurePtr& last_failure() const noexcept {
         return is_revoked() ? grant->revocation() : failure_;
     }
 
@@ -500,7 +499,7 @@ class Lease : public RenewalState {
     std::optional<TimePoint> extending_to_;    ///< the end that the extension in progress asks for
     std::optional<TimePoint> renewing_to_;     ///< the end that the open renewal asks for
     std::optional<TimePoint> confirmed_from_;  ///< when the last confirmed extension began
-    std::shared_ptr<const Failure> failure_;
+    FailurePtr failure_;
     Ref<const Counted> held_mark_;
     std::stop_source lost_{std::nostopstate};  ///< created on first use
 };

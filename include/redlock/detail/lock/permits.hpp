@@ -15,6 +15,7 @@
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/scope_exit.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/algorithm.hpp"
@@ -113,7 +114,7 @@ class Permits {
     struct VacancyQuery final : Counted {
         RoundPtr round;
         std::chrono::milliseconds free_in{0};
-        std::vector<SuspendedPtr> calls;
+        SmallVector<SuspendedPtr, 1> calls;
     };
 
     /// Asks for a permit that Pools has chosen, and gives it back to Pools unless it is granted.
@@ -157,7 +158,8 @@ class Permits {
             const auto query = make_ref<VacancyQuery>();
             query->round = rounds_.patient_round(vacancies_command(*pool), patience);
             start_detached(finish_query(pool, query), [](const Task<>& /*ended*/) {});
-            entry = queries_.insert_or_assign(pool->name(), query).first;
+            entry = queries_.emplace(pool->name(), nullptr).first;
+            entry->second = query;
         }
         entry->second->calls.push_back(answered);
         return entry->second;

@@ -17,6 +17,7 @@
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/hash.hpp"
 #include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/detail/protocol/vacancies.hpp"
 
@@ -147,7 +148,7 @@ class Pools {
     struct Pool {
         explicit Pool(std::size_t count) : permits(count), free{count} {}
 
-        std::vector<Permit> permits;
+        SmallVector<Permit, 8> permits;
         std::size_t free;  ///< counts the permits that seem free
         std::size_t spared = 0;
         std::size_t uses = 0;  ///< counts the visits, and the users of all permits
@@ -193,7 +194,7 @@ class Pools {
     void enter(const LockSpec& spec) {
         const std::lock_guard lock{mutex_};
         Pool* pool = find(spec);
-        if (pool == nullptr) pool = &pools_.try_emplace(spec.name(), spec.permits).first->second;
+        if (pool == nullptr) pool = &pools_.emplace(spec.name(), spec.permits).first->second;
         ++pool->uses;
     }
 

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "redlock/detail/base/list.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/base/timers.hpp"
@@ -33,7 +34,7 @@ struct Margin {
 struct RenewalState : Timer {
     std::optional<TimePoint> renew_at;  ///< empty if a renewal would gain nothing
     std::uint32_t failures = 0;         ///< counts the tries since the last renewal was confirmed
-    std::vector<Margin> margins;        ///< those that have not fired
+    SmallVector<Margin, 1> margins;     ///< those that have not fired
     Lease* previous = nullptr;          ///< see RenewalGroup
     Lease* next = nullptr;
     bool is_late = false;  ///< the observer was notified that the renewal is late

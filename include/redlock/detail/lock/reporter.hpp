@@ -27,7 +27,7 @@
 namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Exists only with an observer. Thread-safe, unless noted. If memory runs out, an event counts as missed.
-class Reporter {
+class Reporter final : public Counted {
    public:
     using Acquired = Result<LeasePtr>;
 
@@ -158,14 +158,12 @@ class Reporter {
     template <class E, class Fill>
     void post(void (Observer::*function)(const E&), const LockSpecPtr& spec,
               const Fill& fill) const noexcept {
-        const auto make = [&] {
-            E event;
+        const auto fill_all = [&](E& event) {
             event.resources = spec->resources;
             event.is_shared = spec->only_reads();
             fill(event);
-            return event;
         };
-        queue_->post(function, make, spec);
+        queue_->post(function, fill_all, spec);
     }
 
     template <class E, class Fill>

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstddef>
-#include <memory>
 #include <optional>
 #include <utility>
 
@@ -36,7 +35,7 @@ class Sharing {
     /// Turns the lease into a reader's, with new fencing tokens. If no quorum confirms that, the lease is
     /// lost, because the old tokens may be too low and other readers may have entered (R46). If no quorum can
     /// be asked, nothing is sent.
-    Task<Result<void>> share(LeasePtr lease, Call* call) {
+    [[gnu::cold]] Task<Result<void>> share(LeasePtr lease, Call* call) {
         const LockSpec& spec = *lease->spec;
         if (spec.pool)
             co_return Failure{errc::invalid_argument,
@@ -74,7 +73,7 @@ class Sharing {
 
         const auto if_unknown = lease->is_valid_at(scheduler_.now()) ? IfUnknown::revoke : IfUnknown::keep;
         const Result<void> result = extender_.apply_verdict(spec, *lease->grant, *round, if_unknown);
-        if (!result) lease->note_failure(std::make_shared<const Failure>(result.error()));
+        if (!result) lease->note_failure(make_ref<CountedValue<Failure>>(result.error()));
         const bool is_shared = result && lease->confirm_share(std::move(fences), scheduler_.now());
         events_.on_lease_cut_short(*lease);
         if (!is_shared) {
@@ -90,7 +89,7 @@ class Sharing {
 
     /// Hands over a valid lease whose token other readers use. The adopter gets a new token, because it would
     /// release the old one while they still hold it (R48). Returns nothing if no quorum confirms the new one.
-    Task<std::optional<Token>> hand_over(LeasePtr lease) {
+    [[gnu::cold]] Task<std::optional<Token>> hand_over(LeasePtr lease) {
         Token own = rounds_.fresh_token();
         const RoundPtr round = rounds_.copy(*lease, own);
         const Verdict copied = co_await scheduler_.verdict_of(round, nullptr);
@@ -124,7 +123,7 @@ class Sharing {
     /// share must not be sent, returns the result of the call. If some nodes cannot vote or lack the keys,
     /// one more fault may leave too few, so a quorum of the others must first confirm the lease, by
     /// `deadline`. That also completes a pending raise.
-    Task<std::optional<Result<void>>> prepare(LeasePtr lease, TimePoint deadline) {
+    [[gnu::cold]] Task<std::optional<Result<void>>> prepare(LeasePtr lease, TimePoint deadline) {
         const TimePoint began = scheduler_.now();
         // Read twice, because a lost connection shows only after its unread replies (R57).
         for (int read = 0; read < 2; ++read) co_await scheduler_.after_io();

@@ -76,7 +76,7 @@ class TieBreak {
    private:
     static constexpr unsigned rounds_per_pause = 8;  // limits the load if the keys change all the time
 
-    std::vector<std::optional<std::int64_t>> holders_;
+    PerNode<std::optional<std::int64_t>> holders_;
     std::vector<bool> blocked_;
     unsigned rounds_ = 0;
 };

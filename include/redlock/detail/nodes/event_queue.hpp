@@ -20,6 +20,7 @@
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/ignore_exceptions.hpp"
 #include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/threads.hpp"
 #include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/events.hpp"
@@ -75,7 +76,7 @@ class EventQueue final : public Counted {
         if (!wants_status_) return;
         try {
             const std::lock_guard lock{mutex_};
-            if (nodes_.size() <= i) nodes_.resize(i + 1);
+            while (nodes_.size() <= i) nodes_.push_back({});
             change(nodes_[i]);
         } catch (const std::exception&) {  // out of memory: the status omits the node
         }
@@ -83,22 +84,27 @@ class EventQueue final : public Counted {
 
     // ---- delivery -----------------------------------------------------------------------------------
 
-    /// Queues a call of `function` with the event that `make` returns. `spec` keeps the names in a
+    /// Queues a call of `function` with a new event, which `fill` completes. `spec` keeps the names in a
     /// ResourceEvent alive, and its observer gets the event too. If the queue is full or memory runs out, the
     /// event counts as missed.
-    template <class E, class Make>
-    void post(void (Observer::*function)(const E&), const Make& make, LockSpecPtr spec = nullptr) noexcept {
+    template <class E, class Fill>
+    void post(void (Observer::*function)(const E&), const Fill& fill, LockSpecPtr spec = nullptr) noexcept {
         try {
-            enqueue(Delivery{new Typed<E>{function, make(), std::move(spec)}});
+            auto* const typed = new Typed<E>{function};
+            Delivery delivery{typed};
+            fill(typed->value);
+            enqueue(std::move(delivery), typed->value, std::move(spec));
         } catch (const std::exception&) {
-            const std::lock_guard lock{mutex_};
-            ++missed_;
+            count_missed();
         }
     }
 
     template <class Describe>
     void post_misuse(MisuseEvent::Kind kind, const Describe& describe) noexcept {
-        post(&Observer::on_misuse, [&] { return MisuseEvent{{}, kind, describe()}; });
+        post(&Observer::on_misuse, [&](MisuseEvent& event) {
+            event.kind = kind;
+            event.detail = describe();
+        });
     }
 
     /// Waits until all events are delivered, but no longer than `longest`.
@@ -115,27 +121,20 @@ class EventQueue final : public Counted {
     }
 
    private:
-    struct Queued {
-        explicit Queued(LockSpecPtr of) noexcept : spec{std::move(of)} {}
-        Queued(const Queued&) = delete;
-        Queued& operator=(const Queued&) = delete;
-        virtual ~Queued() = default;
-
-        [[nodiscard]] virtual Event& event() noexcept = 0;
+    struct Queued : Counted {
+        [[gnu::noinline]] ~Queued() override = default;
         virtual void deliver_to(Observer& observer) const = 0;
 
-        const LockSpecPtr spec;  ///< may be null
+        LockSpecPtr spec;  ///< may be null
     };
-    using Delivery = std::unique_ptr<Queued>;
+    using Delivery = Ref<Queued>;
 
     template <class E>
     struct Typed final : Queued {
         using Function = void (Observer::*)(const E&);
 
-        Typed(Function which, E&& what, LockSpecPtr of)
-            : Queued{std::move(of)}, function{which}, value{std::move(what)} {}
+        explicit Typed(Function which) : function{which} {}
 
-        [[nodiscard]] Event& event() noexcept override { return value; }
         void deliver_to(Observer& observer) const override { (observer.*function)(value); }
 
         const Function function;
@@ -147,13 +146,20 @@ class EventQueue final : public Counted {
     static constexpr std::chrono::milliseconds burst{5};
     static constexpr std::chrono::seconds status_interval{1};
 
-    void enqueue(Delivery delivery) {
+    void count_missed() noexcept {
+        const std::lock_guard lock{mutex_};
+        ++missed_;
+    }
+
+    /// `delivery` owns `event`.
+    void enqueue(Delivery&& delivery, Event& event, LockSpecPtr&& spec) {
+        delivery->spec = std::move(spec);
         std::unique_lock lock{mutex_};
         if (queue_.size() >= most) {
             ++missed_;
             return;
         }
-        stamp(delivery->event());  // under the mutex, so that stamps follow the order of delivery
+        stamp(event);  // under the mutex, so that stamps follow the order of delivery
         queue_.push_back(std::move(delivery));
         wake(lock);
     }
@@ -263,7 +269,7 @@ class EventQueue final : public Counted {
     std::vector<Delivery> queue_;
     std::size_t missed_ = 0;
     std::list<Instant> held_since_;  ///< when each held lock began, oldest first
-    std::vector<StatusEvent::Node> nodes_;
+    SmallVector<StatusEvent::Node, 1> nodes_;
     Instant next_status_{};
     bool is_idle_ = false;  ///< the thread waits until it is notified
     bool is_closed_ = false;

@@ -15,6 +15,7 @@
 #include "redlock/detail/base/fields.hpp"
 #include "redlock/detail/base/hash.hpp"
 #include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/nodes/context.hpp"
 #include "redlock/detail/nodes/node.hpp"
@@ -23,6 +24,7 @@
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/protocol/command.hpp"
 #include "redlock/detail/protocol/errors.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
@@ -48,9 +50,9 @@ class ListWatch {
     }
 
     /// Returns the lists in a reply to lists_text that differ from ours.
-    [[nodiscard]] std::vector<OtherList> others_in(std::string_view reply) const {
-        std::vector<OtherList> others;
-        const std::vector<ListedNode> ours = connected();
+    [[nodiscard]] SmallVector<OtherList, 1> others_in(std::string_view reply) const {
+        SmallVector<OtherList, 1> others;
+        const PerNode<ListedNode> ours = connected();
         while (!reply.empty()) {
             auto other = other_list_in(take_field(reply, '\n'), states_.size(), ours);
             if (other) others.push_back(*std::move(other));
@@ -128,8 +130,8 @@ class ListWatch {
         return (hash ^ (hash >> 32U)) & 0xFFFF'FFFFU;
     }
 
-    [[nodiscard]] std::vector<ListedNode> connected() const {
-        std::vector<ListedNode> nodes;
+    [[nodiscard]] PerNode<ListedNode> connected() const {
+        PerNode<ListedNode> nodes;
         const TimePoint now = context_.now();
         for (std::size_t i = 0; i < states_.size(); ++i) {
             const Node& node = nodes_[i];
@@ -174,8 +176,8 @@ class ListWatch {
 
     const Context& context_;
     std::vector<Node>& nodes_;
-    std::vector<NodeState> states_;
-    std::vector<Reported> reported_;
+    PerNode<NodeState> states_;
+    SmallVector<Reported, 1> reported_;
 };
 
 }}}  // namespace redlock::detail

@@ -10,7 +10,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <memory>
 #include <new>
 #include <optional>
 #include <span>
@@ -19,6 +18,7 @@
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/nodes/clock_watch.hpp"
 #include "redlock/detail/nodes/context.hpp"
@@ -43,10 +43,15 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// Sends one node's requests in order, limits their backlog, and repeats them if that is safe. Driver only.
 class Node {
    public:
+    struct Place {
+        const Context* context;
+        NodeOwner* owner;
+        std::size_t index;
+    };
+
     /// If there is an observer, do not move the node afterwards: the reporter refers to `eligibility`.
-    Node(const Context& context, NodeOwner& owner, std::size_t index)
-        : context_{context}, owner_{owner}, index_{index} {
-        if (context.events()) reporter = std::make_unique<NodeReporter>(context, owner, eligibility, index);
+    explicit Node(const Place& place) : context_{*place.context}, owner_{*place.owner}, index_{place.index} {
+        if (context_.events()) reporter = make_ref<NodeReporter>(context_, owner_, eligibility, index_);
     }
 
     bool is_up = false;
@@ -69,8 +74,8 @@ class Node {
     std::optional<std::size_t> same_server_as;  ///< the node that this one last duplicated
     std::optional<CertificateDates> certificate;
     Placement placement;
-    std::string last_fault;                  ///< why the last connection ended
-    std::unique_ptr<NodeReporter> reporter;  ///< null without an observer
+    std::string last_fault;      ///< why the last connection ended
+    Ref<NodeReporter> reporter;  ///< null without an observer
 
     /// Returns the quarantine, if any, that keeps the node from voting on an acquire now (R25).
     [[nodiscard]] std::optional<Quarantine> quarantine() const {

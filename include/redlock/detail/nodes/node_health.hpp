@@ -213,15 +213,13 @@ class NodeHealth {
 
     void report(State state, std::string_view detail = {}, std::string_view remedy = {}) {
         const State before = std::exchange(state_, state);
-        context_.events()->post(&Observer::on_node_health, [&] {
-            NodeHealthEvent event;
+        context_.events()->post(&Observer::on_node_health, [&](NodeHealthEvent& event) {
             event.node = index_;
             event.endpoint = endpoint();
             event.detail = without_script_line(detail);
             event.state = state;
             event.before = before;
             event.remedy = remedy;
-            return event;
         });
     }
 

@@ -10,7 +10,6 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "redlock/detail/base/fields.hpp"
 #include "redlock/detail/base/format.hpp"
@@ -57,8 +56,7 @@ struct OtherList {
 
 /// Counts the servers that run in either list. `age` is the age of their description. A server of ours that
 /// is younger may have replaced one of theirs, so such a pair counts once.
-[[nodiscard]] inline std::size_t count_servers(std::span<const ListedNode> ours,
-                                               std::vector<ListedNode> theirs,
+[[nodiscard]] inline std::size_t count_servers(std::span<const ListedNode> ours, PerNode<ListedNode> theirs,
                                                std::chrono::milliseconds age) {
     std::size_t newer = 0;
     for (const ListedNode& our : ours) {
@@ -84,10 +82,11 @@ struct OtherList {
     for (std::uint64_t* number : {&digest, &age_ms, &left_ms, &size}) {
         if (!take_number(line, ' ', *number)) return std::nullopt;
     }
-    std::vector<ListedNode> theirs;
+    PerNode<ListedNode> theirs;
     for (std::string_view nodes = take_field(line, ' '); !nodes.empty();) {
-        ListedNode& node = theirs.emplace_back();
+        ListedNode node;
         if (!take_number(nodes, '/', node.uri) || !take_number(nodes, ',', node.server)) return std::nullopt;
+        theirs.push_back(node);
     }
     const auto in_ms = [](std::uint64_t ms) {
         return std::chrono::milliseconds{static_cast<std::int64_t>(ms)};

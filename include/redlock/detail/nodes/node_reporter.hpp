@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/nodes/context.hpp"
 #include "redlock/detail/nodes/eligibility.hpp"
@@ -28,7 +29,7 @@
 namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Reports each change of a node once. Exists only if there is an observer. Driver only.
-class NodeReporter {
+class NodeReporter final : public Counted {
    public:
     NodeReporter(const Context& context, const NodeOwner& owner, const Eligibility& eligibility,
                  std::size_t index)
@@ -87,10 +88,9 @@ class NodeReporter {
                                            ? std::chrono::steady_clock::now() + quarantine->left
                                            : EventQueue::Instant::max();
         });
-        queue_.post(&Observer::on_node_quarantined, [&] {
-            auto event = make_event<QuarantinedEvent>(quarantine->text());
+        queue_.post(&Observer::on_node_quarantined, [&](QuarantinedEvent& event) {
+            describe_node(event, quarantine->text());
             event.remaining = std::chrono::ceil<std::chrono::milliseconds>(quarantine->left);
-            return event;
         });
     }
 
@@ -116,13 +116,11 @@ class NodeReporter {
     void on_late_vote(const Round& round, Vote before) const noexcept {
         const bool is_late = before == Vote::pending || before == Vote::timeout;
         if (!is_late || round.command.kind() != Command::Kind::acquire) return;
-        queue_.post(&Observer::on_late_vote, [&] {
+        queue_.post(&Observer::on_late_vote, [&](LateVoteEvent& event) {
             const Ballot& ballot = round.ballots[index_];
-            LateVoteEvent event;
             event.node = {std::string{context_.transport().endpoint(index_)}, ballot.vote, ballot.text,
                           ballot.latency};
             event.had_timed_out = before == Vote::timeout;
-            return event;
         });
     }
 
@@ -143,20 +141,18 @@ class NodeReporter {
 
     template <class Describe>
     void on_clock_jumped(std::chrono::microseconds by, const Describe& describe) {
-        queue_.post(&Observer::on_clock_jumped, [&] {
-            auto event = make_event<ClockJumpedEvent>(describe());
+        queue_.post(&Observer::on_clock_jumped, [&](ClockJumpedEvent& event) {
+            describe_node(event, describe());
             event.by = by;
-            return event;
         });
     }
 
     void on_other_list(const OtherList& other) {
-        queue_.post(&Observer::on_other_list, [&] {
-            auto event = make_event<OtherListEvent>(joined({other.text(), ": ", other.consequence()}));
+        queue_.post(&Observer::on_other_list, [&](OtherListEvent& event) {
+            describe_node(event, joined({other.text(), ": ", other.consequence()}));
             event.client = other.client;
             event.node_count = other.size;
             event.allows_two_holders = other.allows_two_holders;
-            return event;
         });
     }
 
@@ -185,8 +181,8 @@ class NodeReporter {
         const bool evicts = info.may_evict && !std::exchange(may_evict_, true);
         const bool forgets = info.may_forget && !std::exchange(may_forget_, true);
         if (!evicts && !forgets) return;
-        queue_.post(&Observer::on_node_unsafe, [&] {
-            auto event = make_event<UnsafeNodeEvent>({});
+        queue_.post(&Observer::on_node_unsafe, [&](UnsafeNodeEvent& event) {
+            describe_node(event, {});
             if (evicts) {
                 event.detail = joined(
                     {"it evicts keys when its memory is full (set ", info.product.against_eviction, ")"});
@@ -198,7 +194,6 @@ class NodeReporter {
             }
             event.may_evict = evicts;
             event.may_forget = forgets;
-            return event;
         });
     }
 
@@ -214,16 +209,13 @@ class NodeReporter {
             if (!is_up) status.clock_offset.reset();
         });
         queue_.post(is_up ? &Observer::on_node_up : &Observer::on_node_down,
-                    [&] { return make_event<NodeEvent>(detail); });
+                    [&](NodeEvent& event) { describe_node(event, detail); });
     }
 
-    template <class E>
-    [[nodiscard]] E make_event(std::string_view detail) const {
-        E event;
+    void describe_node(NodeEvent& event, std::string_view detail) const {
         event.node = index_;
         event.endpoint = context_.transport().endpoint(index_);
         event.detail = detail;
-        return event;
     }
 
     const Context& context_;

@@ -35,9 +35,10 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 class Nodes final : private NodeOwner {
    public:
     Nodes(const Context& context, NodesEvents& events) : context_{context}, events_{events} {
-        NodeOwner& owner = *this;
-        nodes_.reserve(context.size());
-        for (std::size_t i = 0; i < context.size(); ++i) nodes_.emplace_back(context, owner, i);
+        PerNode<Node::Place> places;
+        for (std::size_t i = 0; i < context.size(); ++i) places.push_back({&context, this, i});
+        nodes_ =
+            std::vector<Node>(places.begin(), places.end());  // unlike emplace_back(), it compiles no move
     }
     Nodes(const Nodes&) = delete;
     Nodes& operator=(const Nodes&) = delete;

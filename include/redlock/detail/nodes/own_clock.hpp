@@ -49,7 +49,7 @@ class OwnClock {
 
     /// Returns nothing unless a quorum is certainly too far ahead, or certainly too far behind.
     [[nodiscard]] std::optional<WrongClock> fault() const {
-        std::vector<std::chrono::microseconds> offsets(nodes_.size());
+        PerNode<std::chrono::microseconds> offsets(nodes_.size());
         for (std::size_t i = 0; i < offsets.size(); ++i) offsets[i] = offset_of(i);
         sort_few(offsets);
         const std::size_t quorum = quorum_of(offsets.size());
@@ -68,11 +68,9 @@ class OwnClock {
         const std::optional<WrongClock> wrong = fault();
         if (!wrong) return;
         reported_at_ = now;
-        context_.events()->post(&Observer::on_clock_offset, [&] {
-            ClockOffsetEvent event;
+        context_.events()->post(&Observer::on_clock_offset, [&](ClockOffsetEvent& event) {
             event.offset = wrong->offset;
             event.detail = joined({wrong->text(), ": ", WrongClock::consequence, "; ", WrongClock::remedy});
-            return event;
         });
     }
 

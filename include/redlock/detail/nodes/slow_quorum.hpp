@@ -88,11 +88,9 @@ class SlowQuorumEstimate {
         if (!has_failed || took <= round_trip()) return;
         const bool is_news = learned_.exchange(took, std::memory_order_relaxed).count() == 0;
         if (!is_news || context_.events() == nullptr) return;
-        context_.events()->post(&Observer::on_patience_grown, [&] {
-            PatienceGrownEvent event;
+        context_.events()->post(&Observer::on_patience_grown, [&](PatienceGrownEvent& event) {
             event.answered_after = std::chrono::round<std::chrono::milliseconds>(took);
             event.patience = std::chrono::round<std::chrono::milliseconds>(patience_at(took));
-            return event;
         });
     }
 

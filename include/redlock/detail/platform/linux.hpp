@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/platform/descriptor.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail { namespace on_linux {
@@ -140,7 +141,7 @@ class OuterHandle {
                               "redlock: cannot open an epoll descriptor for an event loop")};
     Descriptor timer_{checked(::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK),
                               "redlock: cannot open a timerfd for an event loop")};
-    std::vector<Watched> watched_;
+    SmallVector<Watched, 8> watched_;
     std::optional<SteadyTime> set_for_;  ///< when the timer fires
 };
 

@@ -11,7 +11,6 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "redlock/detail/base/as_size.hpp"
 #include "redlock/detail/base/format.hpp"
@@ -90,9 +89,9 @@ class Command {
     }
 
     /// Returns the keys, tokens and waiter names in the request, which no message may show (R31).
-    [[nodiscard]] std::vector<std::string_view> secrets() const {
+    [[nodiscard]] SmallVector<std::string_view, 6> secrets() const {
         const auto all = arguments();
-        std::vector<std::string_view> list;
+        SmallVector<std::string_view, 6> list;
         for (std::size_t i = 0; i < all.size(); ++i) {
             if (request_.is_secret(i)) list.push_back(all[i]);
         }
@@ -317,7 +316,7 @@ struct Yielded {
                                             std::chrono::milliseconds life,
                                             std::span<const Yielded> yielded = {}) {
     std::string digits(yielded.empty() ? 0 : spec.resources.size(), '0');
-    std::vector<std::int64_t> counters(yielded.empty() ? 0 : spec.counter_count());
+    SmallVector<std::int64_t, 3> counters(yielded.empty() ? 0 : spec.counter_count());
     for (const Yielded& each : yielded) {
         digits[each.index] = '1';
         if (spec.is_fenced()) counters[each.index] = each.counter;

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
@@ -63,7 +64,7 @@ struct Rivals {
     const void* sole_local = nullptr;  ///< identifies the only rival, if that is a waiter of this process
 };
 /// In the order of the released list. It is empty if no resource has rivals.
-using RivalsByResource = std::vector<std::optional<Rivals>>;
+using RivalsByResource = SmallVector<std::optional<Rivals>, 1>;
 
 /// What the releasing process knows of a notified waiter.
 struct Notified {
@@ -87,9 +88,9 @@ template <class Identify>
             const Notified who = identify(values[i], values[i + 2]);
             if (!who.is_rival) with_local.push_back(resource);
             if (!who.is_rival || values[i + 3] >= called) continue;
-            all.resize(resources);
-            Rivals& rivals =
-                all[resource] ? *all[resource] : all[resource].emplace(Rivals{.sole_local = who.local});
+            while (all.size() < resources) all.push_back({});
+            if (!all[resource]) all[resource] = std::optional{Rivals{.sole_local = who.local}};
+            Rivals& rivals = *all[resource];
             rivals.head_start =
                 std::max(rivals.head_start, std::chrono::milliseconds{values[i + 2] / serial_numbers});
             rivals.since_us = std::max(rivals.since_us, values[i + 3]);
@@ -108,9 +109,8 @@ template <class Identify>
 /// Returns the waiter's number from a notice of the form "number resource", or 0 if it is malformed.
 [[nodiscard]] inline std::uint64_t number_in_notice(std::string_view payload) noexcept {
     std::uint64_t number = 0;
-    const char* end = payload.data() + payload.size();
-    const auto [stop, error] = std::from_chars(payload.data(), end, number);
-    return error != std::errc{} || stop == end || *stop != ' ' ? 0 : number;
+    const std::size_t space = payload.find(' ');
+    return space != std::string_view::npos && read_number(payload.substr(0, space), number) ? number : 0;
 }
 
 /// Returns the index of the spec's resource that a notice is about, if there is one.
@@ -126,11 +126,10 @@ template <class Identify>
 
 /// Returns the number of the permit that a notice names, if it names one.
 [[nodiscard]] inline std::optional<std::size_t> permit_in_notice(std::string_view payload) noexcept {
-    std::uint16_t number = 0;
-    const std::string_view digits = payload.substr(payload.rfind('/') + 1);
-    const char* end = digits.data() + digits.size();
-    const auto [stop, error] = std::from_chars(digits.data(), end, number);
-    return error == std::errc{} && stop == end ? std::optional<std::size_t>{number} : std::nullopt;
+    std::uint64_t number = 0;
+    if (!read_number(payload.substr(payload.rfind('/') + 1), number) || number > UINT16_MAX)
+        return std::nullopt;
+    return std::size_t{static_cast<std::uint16_t>(number)};
 }
 
 }}}  // namespace redlock::detail

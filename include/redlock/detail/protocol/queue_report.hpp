@@ -8,10 +8,10 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "redlock/detail/base/fields.hpp"
 #include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 #include "redlock/detail/protocol/vacancies.hpp"
 #include "redlock/result.hpp"
@@ -21,7 +21,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 struct QueueReport {
     std::chrono::nanoseconds free_in{0};  ///< the time until a quorum is free, unless the holder extends
     std::int64_t rank = 0;                ///< how many waiters are ahead
-    std::vector<std::int64_t> holders;    ///< identifies the holder on each node; -1 if unknown
+    PerNode<std::int64_t> holders;        ///< identifies the holder on each node; -1 if unknown
 };
 
 /// Summarizes the ballots of an enlist. Every node counts as free after `longest` at the latest, even if it
@@ -29,8 +29,8 @@ struct QueueReport {
 [[nodiscard]] inline QueueReport queue_report_of(const Ballots& ballots, std::size_t quorum,
                                                  std::chrono::milliseconds longest) {
     QueueReport report;
-    std::vector<std::int64_t> lefts;
-    std::vector<std::int64_t> ranks;
+    PerNode<std::int64_t> lefts;
+    PerNode<std::int64_t> ranks;
     for (const Ballot& ballot : ballots) {
         const bool is_held = ballot.vote == Vote::granted && ballot.values.size() == 3;
         report.holders.push_back(is_held ? ballot.values[2] : -1);

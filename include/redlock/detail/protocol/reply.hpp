@@ -281,7 +281,7 @@ using Ballots = PerNode<Ballot>;
     if (reply.kind != Reply::Kind::error) return read_reply(command.kind(), reply);
     if (command.kind() == Command::Kind::release && is_about_type(reply.text)) return {Vote::denied, {}, {}};
     if (is_unknown_script(reply)) return {Vote::refused, "NOSCRIPT it does not know the script", {}};
-    std::vector<std::string_view> secrets = command.secrets();
+    auto secrets = command.secrets();
     for (const std::string_view secret : reply.secrets) secrets.push_back(secret);
     Ballot answer{Vote::refused, scrubbed(reply.text, secrets), {}};
     if (is_forbidden_in_scripts(reply.text)) answer.text += no_time_in_scripts;

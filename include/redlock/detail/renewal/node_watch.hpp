@@ -7,14 +7,15 @@
 #include <cstdint>
 #include <optional>
 #include <utility>
-#include <vector>
 
 #include "redlock/detail/base/growing_delay.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/scope_exit.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/lease.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reader_commands.hpp"
 #include "redlock/detail/renewal/renewer.hpp"
 #include "redlock/detail/renewal/repairer.hpp"
@@ -35,7 +36,7 @@ class NodeWatch {
         co_await scheduler_.next_turn(nullptr);
         for (std::size_t i = 0; i < states_.size(); ++i) scheduler_.transport().spare_seeds(i);
         if (scheduler_.nodes().have_unanswered()) co_await scheduler_.after_io();
-        std::vector<LeasePtr> leases;
+        SmallVector<LeasePtr, 1> leases;
         for (std::size_t i = 0; i < states_.size(); ++i) {
             CanaryState& state = states_[i];
             if (!state.canary || state.canary->state() != LeaseState::held || !has_kept_canary(i)) {
@@ -117,7 +118,7 @@ class NodeWatch {
     }
 
     /// If the node has confirmed no lease, any lease will do to find out whether the node answers.
-    void choose_canary(std::size_t i, const std::vector<LeasePtr>& leases) {
+    void choose_canary(std::size_t i, const SmallVector<LeasePtr, 1>& leases) {
         CanaryState& state = states_[i];
         const DataEpoch& data_epoch = scheduler_.nodes()[i].data_epoch;
         state.canary = leases.empty() ? nullptr : leases.front();
@@ -206,7 +207,7 @@ class NodeWatch {
     Scheduler& scheduler_;
     Renewer<>& renewer_;
     Repairer<>& repairer_;
-    std::vector<CanaryState> states_;
+    PerNode<CanaryState> states_;
 };
 
 }}}  // namespace redlock::detail

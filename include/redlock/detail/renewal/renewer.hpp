@@ -5,16 +5,16 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
-#include <memory>
 #include <mutex>
 #include <optional>
 #include <utility>
-#include <vector>
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/growing_delay.hpp"
 #include "redlock/detail/base/ignore_exceptions.hpp"
 #include "redlock/detail/base/lazy.hpp"
+#include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/base/timers.hpp"
@@ -175,9 +175,9 @@ class Renewer {
     }
 
     /// Returns one lease of each token that is renewed.
-    [[nodiscard]] std::vector<LeasePtr> renewed() const {
+    [[nodiscard]] SmallVector<LeasePtr, 1> renewed() const {
         const std::lock_guard lock{mutex_};
-        std::vector<LeasePtr> list;
+        SmallVector<LeasePtr, 1> list;
         list.reserve(tokens_);
         for (std::size_t i = 0; list.size() < tokens_; ++i) {
             if (LeasePtr lease = leases_.at(i); repairs_token(*lease)) list.push_back(std::move(lease));
@@ -272,7 +272,7 @@ class Renewer {
     void report_end(const LeasePtr& lease, TimePoint now, Lock& lock) {
         remove(*lease);
         if (lease->state() == LeaseState::released && !lease->was_revoked()) return;
-        const std::vector<Margin> margins = std::exchange(lease->margins, {});
+        const SmallVector<Margin, 1> margins = std::exchange(lease->margins, {});
         unlocked(lock, [&] {
             lease->expire_if_due(now);
             // A change in progress reports a revocation itself, after its own event.
@@ -285,10 +285,10 @@ class Renewer {
 
     /// Removes a margin that is reached, if any, and returns its source.
     [[nodiscard]] std::stop_source take_warning(Lease& lease, TimePoint now) {
-        for (auto margin = lease.margins.begin(); margin != lease.margins.end(); ++margin) {
-            if (!has_passed(time_of(*margin, lease), now)) continue;
-            std::stop_source source = std::move(margin->source);
-            lease.margins.erase(margin);
+        for (std::size_t i = 0; i < lease.margins.size(); ++i) {
+            if (!has_passed(time_of(lease.margins[i], lease), now)) continue;
+            std::stop_source source = std::move(lease.margins[i].source);
+            drop_at(lease.margins, i);
             reschedule(lease);
             return source;
         }
@@ -305,7 +305,7 @@ class Renewer {
     /// The renewal is still open, or waits for its slot. Returns when it should look again.
     [[nodiscard]] TimePoint on_overdue(Lease& lease, TimePoint started, bool has_failed) {
         const TimePoint now = scheduler_.now();
-        const std::shared_ptr<const Failure> failure = has_failed ? lease.failure() : nullptr;
+        const FailurePtr failure = has_failed ? lease.failure() : nullptr;
         std::chrono::nanoseconds pause = retry_pause.longest;
         const std::lock_guard lock{mutex_};
         for (Lease* each = lease.grant->renewal.renewed.first(); each != nullptr; each = each->next) {
@@ -321,7 +321,7 @@ class Renewer {
     /// If not, and that holder's lease has ended but the token is not revoked, another holder renews.
     void on_renewed(Lease& lease, TimePoint started, const std::optional<TimePoint>& until) noexcept {
         const TimePoint now = scheduler_.now();
-        const std::shared_ptr<const Failure> failure = until ? nullptr : lease.failure();
+        const FailurePtr failure = until ? nullptr : lease.failure();
         const bool has_failed = failure && (lease.is_valid_at(now) || lease.was_revoked());
         // If a burst has overrun a node, the next one would too, so plan renewals at random, earlier times.
         const bool spreads = scheduler_.is_driver() && scheduler_.nodes().is_any_overrun();
@@ -356,8 +356,7 @@ class Renewer {
     }
 
     /// Tells a holder the result of another holder's renewal.
-    void pass_result(Lease& lease, TimePoint started, const std::shared_ptr<const Failure>& failure,
-                     TimePoint now) noexcept {
+    void pass_result(Lease& lease, TimePoint started, const FailurePtr& failure, TimePoint now) noexcept {
         if (failure) lease.note_failure(failure);
         if (reporter_) reporter_->on_extended(lease, {std::nullopt, started}, failure.get(), now);
     }

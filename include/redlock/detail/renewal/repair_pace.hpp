@@ -8,17 +8,18 @@
 #include <cstdint>
 #include <optional>
 #include <utility>
-#include <vector>
 
 #include "redlock/detail/base/growing_delay.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/scope_exit.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/engine/slot.hpp"
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
 #include "redlock/detail/protocol/errors.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/renewal/renewer.hpp"
 #include "redlock/task.hpp"
 
@@ -149,7 +150,7 @@ class RepairPace {
     }
 
     /// Goes through the leases that node `i` lacks.
-    Task<> pass(std::size_t i) {
+    [[gnu::cold]] Task<> pass(std::size_t i) {
         NodePace& pace = paces_[i];
         pace.pass_at.reset();
         pace.is_in_pass = true;
@@ -157,7 +158,7 @@ class RepairPace {
             pace.is_in_pass = false;
             if (pace.pass_at) renewer_.repair_by(*pace.pass_at);
         }};
-        std::vector<LeasePtr> leases = renewer_.renewed();
+        SmallVector<LeasePtr, 1> leases = renewer_.renewed();
         drop_if(leases, [&](const LeasePtr& lease) { return repairer_.would_confirm(*lease, i); });
         if (leases.empty()) pace = {.is_in_pass = true};
         const auto is_unblocked = [&](const LeasePtr& lease) { return !obstacle_of(*lease, i); };
@@ -182,7 +183,7 @@ class RepairPace {
     }
 
     /// Finds out, with one lease's resource, whether the node accepts keys again.
-    Task<> test_writes(LeasePtr lease, std::size_t i) {
+    [[gnu::cold]] Task<> test_writes(LeasePtr lease, std::size_t i) {
         const RoundPtr round = rounds_.look(
             write_test_command(lease->spec->resources.front(), rounds_.fresh_token()), *lease, i);
         co_await scheduler_.verdict_of(round, nullptr);
@@ -195,7 +196,7 @@ class RepairPace {
     /// Asks the node, without writing, whether a foreign key is still in the way. Its owner often releases it
     /// long before it expires. If the key has changed, it is a rival's attempt, and a repair may get between
     /// two.
-    Task<> look(LeasePtr lease, std::size_t i) {
+    [[gnu::cold]] Task<> look(LeasePtr lease, std::size_t i) {
         Obstacle* obstacle = obstacle_of(*lease, i);
         const std::size_t resource = *obstacle->resource;
         obstacle->look_at.reset();
@@ -234,7 +235,7 @@ class RepairPace {
     RoundFactory& rounds_;
     Renewer<>& renewer_;
     Repairer& repairer_;
-    std::vector<NodePace> paces_;
+    PerNode<NodePace> paces_;
 };
 
 }}}  // namespace redlock::detail

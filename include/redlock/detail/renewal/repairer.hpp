@@ -121,7 +121,7 @@ class Repairer {
 
     /// Repeats the restore while it is blocked. If a counter is too high, it raises the ceiling. A rival's
     /// attempt ends within a round time; a key that stays longer is an obstacle.
-    Task<> repair(LeasePtr lease) {
+    [[gnu::cold]] Task<> repair(LeasePtr lease) {
         lease->grant->repair.is_running = true;
         const ScopeExit on_end{[&] { end(*lease); }};
         const TimePoint began = scheduler_.now();
@@ -158,7 +158,7 @@ class Repairer {
 
     /// Has a quorum confirm the lease unless one just has, raises the ceiling if `known` reports a counter,
     /// and restores the keys. Returns that round, or null if there is no point in trying again.
-    Task<RoundPtr> repair_once(LeasePtr lease, RestoreResult known, TimePoint began) {
+    [[gnu::cold]] Task<RoundPtr> repair_once(LeasePtr lease, RestoreResult known, TimePoint began) {
         Slot slot = repair_slot(scheduler_, *lease);
         const Verdict admitted = co_await slot;
         if (admitted != Verdict::success || !is_worth_trying(*lease)) co_return nullptr;
@@ -190,7 +190,7 @@ class Repairer {
     }
 
     /// Waits for the answers to a confirmation (R76), until another change of the lease takes its place.
-    Task<> confirm_late(LeasePtr lease, SentRound sent, Slot& slot) {
+    [[gnu::cold]] Task<> confirm_late(LeasePtr lease, SentRound sent, Slot& slot) {
         for (std::uint32_t tries = 0; sent.round->is_unanswered(); ++tries) {
             const TimePoint now = scheduler_.now();
             if (scheduler_.is_ending() || !lease->is_valid_at(now) || lease->changes_begun() != sent.changes)

@@ -6,8 +6,9 @@
 #include <mutex>
 #include <optional>
 #include <utility>
-#include <vector>
 
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/platform/platform.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
@@ -16,7 +17,7 @@ using platform::WakeUp;
 
 /// A result that another thread computes, shared by that thread and the connections that wait for it.
 template <class Result>
-class Awaited {
+class Awaited : public Counted {
    public:
     /// Returns null until the result is there. After that it never changes.
     [[nodiscard]] const Result* outcome() const {
@@ -33,7 +34,7 @@ class Awaited {
             if (listener.lock() == wake_up) return;
             if (listener.expired()) free_slot = &listener;
         }
-        if (free_slot == nullptr) free_slot = &listeners_.emplace_back();
+        if (free_slot == nullptr) return listeners_.push_back(wake_up);
         *free_slot = wake_up;
     }
 
@@ -48,7 +49,7 @@ class Awaited {
    private:
     mutable std::mutex mutex_;
     std::optional<Result> outcome_;
-    std::vector<std::weak_ptr<WakeUp>> listeners_;
+    SmallVector<std::weak_ptr<WakeUp>, 1> listeners_;
 };
 
 }}}  // namespace redlock::detail

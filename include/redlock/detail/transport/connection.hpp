@@ -17,6 +17,7 @@
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/nodes/eligibility.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/protocol/errors.hpp"
@@ -35,13 +36,12 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// Holds an open stream, a connect attempt, or neither. It holds both if the stream has been silent for so
 /// long that it may be dead. TransportBase documents the public functions.
 template <class System>
-class Connection {
+class Connection final : public Counted {
    public:
     /// If `channel` is set, the connection stays subscribed to it and takes no requests.
     Connection(System& system, std::size_t node, Endpoint endpoint, const Options& options,
                const std::shared_ptr<typename System::WakeUp>& wake_up,
-               std::shared_ptr<NodeMemory<System>> memory = std::make_shared<NodeMemory<System>>(),
-               std::string channel = {})
+               Ref<NodeMemory<System>> memory = make_ref<NodeMemory<System>>(), std::string channel = {})
         : node_{node},
           name_{endpoint.display()},
           route_{system, std::move(endpoint), options, wake_up, std::move(channel), std::move(memory)},

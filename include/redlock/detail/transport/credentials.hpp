@@ -6,7 +6,6 @@
 #include <chrono>
 #include <cstddef>
 #include <exception>
-#include <memory>
 #include <new>
 #include <string>
 #include <string_view>
@@ -14,6 +13,7 @@
 
 #include "redlock/detail/base/detached.hpp"
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/scrub.hpp"
 #include "redlock/detail/base/system_errors.hpp"
 #include "redlock/detail/base/threads.hpp"
@@ -65,9 +65,9 @@ using CredentialsCall = Awaited<CredentialsAnswer>;
 
 /// Calls `credentials` on a detached thread that owns everything it touches, because the call may be slow or
 /// hang. If no thread can be started, the returned call has already failed.
-[[nodiscard]] inline std::shared_ptr<CredentialsCall> start_credentials_call(
-    const CredentialsFunction& credentials, const Endpoint& endpoint) {
-    auto call = std::make_shared<CredentialsCall>();
+[[nodiscard]] inline Ref<CredentialsCall> start_credentials_call(const CredentialsFunction& credentials,
+                                                                 const Endpoint& endpoint) {
+    auto call = make_ref<CredentialsCall>();
     const auto end = [](CredentialsCall& ended, CredentialsAnswer answer) {
         answer.at = std::chrono::steady_clock::now();
         ended.end(std::move(answer));

@@ -19,6 +19,7 @@
 #include <string_view>
 #include <vector>
 
+#include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/system_errors.hpp"
 #include "redlock/detail/platform/descriptor.hpp"
 #include "redlock/detail/platform/platform.hpp"
@@ -166,12 +167,12 @@ class Socket final : public ByteStream {
 struct OperatingSystem {
     using WakeUp = detail::WakeUp;
     using LookupPtr = Lookups::StatePtr;
-    using CredentialsPtr = std::shared_ptr<CredentialsCall>;
+    using CredentialsPtr = Ref<CredentialsCall>;
 
     [[nodiscard]] static SteadyTime now() noexcept { return std::chrono::steady_clock::now(); }
 
     [[nodiscard]] std::unique_ptr<ByteStream> connect(const HostPort& server) const {
-        return std::make_unique<Socket>(server, *outer);
+        return std::unique_ptr<ByteStream>{new Socket{server, *outer}};
     }
 
     [[nodiscard]] static LookupPtr look_up(const std::string& host) {

@@ -5,7 +5,6 @@
 #include <netdb.h>
 #include <sys/socket.h>
 
-#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cerrno>
@@ -22,6 +21,8 @@
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/system_errors.hpp"
 #include "redlock/detail/base/threads.hpp"
 #include "redlock/detail/platform/ip_address.hpp"
@@ -53,7 +54,7 @@ class LookupState : public Awaited<LookupOutcome> {
 /// there is at most one thread per host name, and none unless a node is connecting.
 class Lookups {
    public:
-    using StatePtr = std::shared_ptr<LookupState>;
+    using StatePtr = Ref<LookupState>;
 
     [[nodiscard]] static Lookups& of_process() {
         static std::atomic<Lookups*> current{nullptr};
@@ -66,7 +67,7 @@ class Lookups {
         for (const StatePtr& known : in_progress_) {
             if (known->host() == host) return known;
         }
-        auto state = std::make_shared<LookupState>(host);
+        auto state = make_ref<LookupState>(host);
         in_progress_.push_back(state);
         try {
             detach_thread(start_thread(
@@ -77,7 +78,7 @@ class Lookups {
                 },
                 "a thread for the lookup"));
         } catch (const std::exception& error) {
-            erase(state);
+            drop_equal(in_progress_, state);
             state->end({{}, std::string{words_for(error)}, true});
         }
         return state;
@@ -88,15 +89,7 @@ class Lookups {
    private:
     void forget(const StatePtr& state) {
         const std::lock_guard lock{mutex_};
-        erase(state);
-    }
-
-    void erase(const StatePtr& state) {
-        for (StatePtr& known : in_progress_) {
-            if (known != state) continue;
-            known.swap(in_progress_.back());
-            return in_progress_.pop_back();
-        }
+        drop_equal(in_progress_, state);
     }
 
     static LookupOutcome ask(const std::string& host) try {
@@ -113,7 +106,7 @@ class Lookups {
             std::array<char, NI_MAXHOST> text{};
             if (::getnameinfo(entry->ai_addr, entry->ai_addrlen, text.data(), text.size(), nullptr, 0,
                               NI_NUMERICHOST) == 0) {
-                outcome.addresses.emplace_back(text.data());
+                outcome.addresses.push_back(text.data());
             }
         }
         if (list != nullptr) ::freeaddrinfo(list);
@@ -126,7 +119,7 @@ class Lookups {
     }
 
     std::mutex mutex_;
-    std::vector<StatePtr> in_progress_;
+    SmallVector<StatePtr, 1> in_progress_;
 };
 
 /// The addresses of one server. Every connect resolves the name again and tries all addresses (R22). The
@@ -210,8 +203,10 @@ class Addresses {
     /// Addresses of a lower rank are tried first.
     [[nodiscard]] std::ptrdiff_t rank_of(const std::string& address) const noexcept {
         if (address == proven_) return -2;
-        const auto at = std::find(useless_.begin(), useless_.end(), address);
-        return at == useless_.end() ? -1 : at - useless_.begin();
+        for (std::size_t i = 0; i < useless_.size(); ++i) {
+            if (useless_[i] == address) return static_cast<std::ptrdiff_t>(i);
+        }
+        return -1;
     }
 
     System& system_;

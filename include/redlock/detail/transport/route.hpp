@@ -8,10 +8,11 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/transport/credentials.hpp"
 #include "redlock/detail/transport/discovery/discovery.hpp"
 #include "redlock/detail/transport/login.hpp"
@@ -25,7 +26,7 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 
 /// Shared by both connections of a node: the one for requests and the subscription.
 template <class System>
-struct NodeMemory {
+struct NodeMemory final : Counted {
     Refusals refusals{};
     std::optional<Master> master{};  ///< the master that the seeds last named
     HostPort identified_at{};        ///< where a server last had the run ID that the sentinels named
@@ -40,7 +41,7 @@ struct Route {
     using WakeUpPtr = std::shared_ptr<typename System::WakeUp>;
 
     Route(System& machine, Endpoint node, const Options& settings, WakeUpPtr driver,
-          std::string subscribed_channel, std::shared_ptr<NodeMemory<System>> shared)
+          std::string subscribed_channel, Ref<NodeMemory<System>> shared)
         : system{machine},
           endpoint{std::move(node)},
           options{settings},
@@ -50,7 +51,7 @@ struct Route {
           addresses{machine, host_port_of(endpoint), wake_up},
           credentials{{endpoint.user(), endpoint.password()}} {
         if (endpoint.seeds().empty()) return;
-        discovery = std::make_unique<Discovery<System>>(machine, endpoint, credentials, options, wake_up);
+        discovery = make_ref<Discovery<System>>(machine, endpoint, credentials, options, wake_up);
     }
     Route(const Route&) = delete;
     Route& operator=(const Route&) = delete;
@@ -60,14 +61,14 @@ struct Route {
     const Options& options;
     const WakeUpPtr wake_up;
     const std::string channel;  ///< empty unless the connection is a subscription
-    const std::shared_ptr<NodeMemory<System>> memory;
+    const Ref<NodeMemory<System>> memory;
     Addresses<System> addresses;
     KnownCredentials credentials;
-    std::unique_ptr<Discovery<System>> discovery{};  ///< null unless the node has seeds
+    Ref<Discovery<System>> discovery{};  ///< null unless the node has seeds
     FormerConnections former{};
-    std::vector<HostPort> failed{};  ///< see note_failed(); the most recent comes last
-    std::string certificate_name{};  ///< the name to try first for the master's certificate
-    bool has_slow_master = false;    ///< the master was answering when the last connect timed out
+    SmallVector<HostPort, 1> failed{};  ///< see note_failed(); the most recent comes last
+    std::string certificate_name{};     ///< the name to try first for the master's certificate
+    bool has_slow_master = false;       ///< the master was answering when the last connect timed out
 
     /// Call when an established connection turns out to be unusable.
     void on_useless() {
@@ -85,7 +86,7 @@ struct Route {
     void note_failed(const HostPort& server) {
         constexpr std::size_t most = 16;
         drop_equal(failed, server);
-        if (failed.size() == most) failed.erase(failed.begin());
+        if (failed.size() == most) drop_at(failed, 0);
         failed.push_back(server);
     }
 

@@ -19,7 +19,9 @@
 
 #include "redlock/detail/base/as_size.hpp"
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/nodes/transport.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/transport/connection.hpp"
 #include "redlock/detail/transport/operating_system.hpp"
 #include "redlock/detail/transport/system.hpp"
@@ -39,8 +41,8 @@ class BasicTransport : public TransportBase {
         for (Endpoint& node : nodes) {
             check(node);
             if (!node.tag().empty()) tag_ = node.tag();
-            connections_.push_back(std::make_unique<Connection<System>>(system_, connections_.size(),
-                                                                        std::move(node), options_, wake_up_));
+            connections_.push_back(make_ref<Connection<System>>(system_, connections_.size(), std::move(node),
+                                                                options_, wake_up_));
         }
     }
 
@@ -110,13 +112,13 @@ class BasicTransport : public TransportBase {
 
     [[nodiscard]] bool take_over() override {
         constexpr std::chrono::milliseconds lateness{1};  // how late a timer may normally fire
-        const std::shared_ptr<PollSet> poll_set = poll_set_;
+        const Ref<PollSet> poll_set = poll_set_;
         const bool is_late = poll_set->until && system_.now() - *poll_set->until > lateness;
         std::vector<pollfd> sockets;  // a copy, because the kernel writes to the original
         for (const pollfd& socket : poll_set->sockets) sockets.push_back({socket.fd, socket.events, 0});
         if (!is_late && ::poll(sockets.data(), as_size<nfds_t>(sockets.size()), 0) <= 0) return false;
         try {
-            poll_set_ = std::make_shared<PollSet>();
+            poll_set_ = make_ref<PollSet>();
         } catch (const std::system_error&) {  // out of file descriptors
             return false;
         }
@@ -132,7 +134,7 @@ class BasicTransport : public TransportBase {
         return count;
     }
 
-    void abandon() override {
+    [[gnu::cold]] void abandon() override {
         for (const ConnectionPtr& connection : connections_) connection->abandon();
         for (const ConnectionPtr& subscriber : subscribers_) subscriber->abandon();
     }
@@ -158,7 +160,7 @@ class BasicTransport : public TransportBase {
 
    private:
     using WakeUp = typename System::WakeUp;
-    using ConnectionPtr = std::unique_ptr<Connection<System>>;
+    using ConnectionPtr = Ref<Connection<System>>;
 
     void check(const Endpoint& node) const {
         if (!node.uses_tls() || options_.tls) return;
@@ -171,7 +173,7 @@ class BasicTransport : public TransportBase {
     /// Makes all copies of Options::credentials call the same object.
     [[nodiscard]] static Options with_one_callable(Options options) {
         if (!options.credentials) return options;
-        const auto shared = std::make_shared<const CredentialsFunction>(std::move(options.credentials));
+        const auto shared = make_ref<CountedValue<CredentialsFunction>>(std::move(options.credentials));
         options.credentials = [shared](const Endpoint& endpoint) { return (*shared)(endpoint); };
         return options;
     }
@@ -181,9 +183,9 @@ class BasicTransport : public TransportBase {
         subscribers_.clear();
         if (channel_.empty()) return;
         for (const auto& node : connections_) {
-            subscribers_.push_back(
-                std::make_unique<Connection<System>>(system_, subscribers_.size(), node->route().endpoint,
-                                                     options_, wake_up_, node->route().memory, channel_));
+            subscribers_.push_back(make_ref<Connection<System>>(system_, subscribers_.size(),
+                                                                node->route().endpoint, options_, wake_up_,
+                                                                node->route().memory, channel_));
         }
     }
 
@@ -203,7 +205,7 @@ class BasicTransport : public TransportBase {
     }
 
     /// What one thread waits for. A thread that takes over creates a new set, and evicts the old thread.
-    struct PollSet {
+    struct PollSet final : Counted {
         std::vector<pollfd> sockets;
         std::optional<SteadyTime> until;
         WakeUp eviction;
@@ -213,11 +215,11 @@ class BasicTransport : public TransportBase {
     Options options_;
     std::string tag_;
     std::shared_ptr<WakeUp> wake_up_ = std::make_shared<WakeUp>();
-    std::vector<ConnectionPtr> connections_;
+    PerNode<ConnectionPtr> connections_;
     std::string channel_;
-    std::string wanted_channel_;              ///< takes effect at the next poll()
-    std::vector<ConnectionPtr> subscribers_;  ///< empty, or one per node
-    std::shared_ptr<PollSet> poll_set_ = std::make_shared<PollSet>();
+    std::string wanted_channel_;          ///< takes effect at the next poll()
+    PerNode<ConnectionPtr> subscribers_;  ///< empty, or one per node
+    Ref<PollSet> poll_set_ = make_ref<PollSet>();
 };
 
 #ifdef REDLOCK_COMPILED

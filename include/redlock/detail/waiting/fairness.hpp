@@ -9,9 +9,9 @@
 #include <cstdint>
 #include <optional>
 #include <utility>
-#include <vector>
 
 #include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/protocol/notices.hpp"
 #include "redlock/detail/waiting/retry.hpp"
@@ -38,7 +38,7 @@ struct HeadStart {
         return rivals && rivals->sole_local == waiter;
     }
 };
-using HeadStarts = std::vector<HeadStart>;
+using HeadStarts = SmallVector<HeadStart, 1>;
 
 [[nodiscard]] inline bool covers(const HeadStarts& some, std::size_t permit) noexcept {
     return any_of(some, [&](const auto& each) { return each.permit == permit; });

@@ -25,6 +25,7 @@
 #include "redlock/detail/base/growing_delay.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/lock/lease_events.hpp"
 #include "redlock/detail/lock/reporter.hpp"
@@ -257,10 +258,10 @@ class NodeQueue {
             const auto asked = std::clamp(ceil<std::chrono::milliseconds>(needed),
                                           std::chrono::milliseconds{1}, tuning::long_interval);
             const std::uint64_t number = waiter_number(++last_serial_, asked, waiter.spec->permits);
-            enlisted_.emplace(number, &own);
+            enlisted_.insert({number, &own});
             own.number_ = number;
         }
-        std::vector<Yielded> yielded;
+        SmallVector<Yielded, 1> yielded;
         for (const HeadStart& each : given)
             yielded.push_back({waiter.spec->permits != 0 ? each.permit : each.resource, each.counter});
         const TimePoint started = engine_.now();
@@ -358,7 +359,7 @@ class NodeQueue {
     /// Records why nodes refused. A node's last answer stands until it answers again, because the wait may
     /// end in the middle of a round.
     static void note_refusals(QueueEntry& own, const Ballots& ballots) {
-        own.refusals_.resize(ballots.size());
+        if (own.refusals_.empty()) own.refusals_ = std::vector<std::string>(ballots.size());
         for (std::size_t i = 0; i < ballots.size(); ++i) {
             const Vote vote = ballots[i].vote;
             if (vote == Vote::refused) own.refusals_[i] = ballots[i].text;

@@ -13,6 +13,7 @@
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/protocol/notices.hpp"
@@ -25,9 +26,9 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 struct SharedFairness : Fairness {
     std::size_t queues = 0;
     std::size_t waiters = 0;
-    bool is_overloaded = false;           ///< see QueueFairness::set_overloaded()
-    std::vector<Waiter*> fronts;          ///< those that have paused at the front of a queue, in that order
-    std::vector<Waiter*> awaiting_reply;  ///< the waiters that the reply to a release must wake
+    bool is_overloaded = false;      ///< see QueueFairness::set_overloaded()
+    SmallVector<Waiter*, 2> fronts;  ///< those that have paused at the front of a queue, in that order
+    SmallVector<Waiter*, 2> awaiting_reply;  ///< the waiters that the reply to a release must wake
 };
 using FairnessByResource = std::map<std::string, SharedFairness>;
 
@@ -161,10 +162,13 @@ class QueueFairness {
         for (std::size_t i = 0; i < parts_.size(); ++i) {
             SharedFairness& shared = parts_[i]->second;
             for (Waiter* const waiter : shared.awaiting_reply) wake(*waiter);
-            shared.awaiting_reply.clear();
+            shared.awaiting_reply.drop_all();
             if (rivals.empty() || !rivals[i] || rivals[i]->sole_local != nullptr) continue;
-            const auto first = std::find_if(shared.fronts.begin(), shared.fronts.end(), must_yield);
-            if (first != shared.fronts.end()) wake(**first);
+            for (Waiter* const waiter : shared.fronts) {
+                if (!must_yield(waiter)) continue;
+                wake(*waiter);
+                break;
+            }
         }
     }
 
@@ -197,7 +201,7 @@ class QueueFairness {
     }
 
     FairnessByResource* table_ = nullptr;
-    std::vector<Part> parts_;  ///< in the order of the queue's list
+    SmallVector<Part, 1> parts_;  ///< in the order of the queue's list
     std::size_t waiters_ = 0;
     bool is_contended_ = false;  ///< a call of this queue has met a holder, or has run out of time
 };

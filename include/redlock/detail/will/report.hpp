@@ -14,12 +14,10 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 inline void report_will(EventQueue* events, WillEvent::Kind kind, const std::filesystem::path& path,
                         std::string_view detail = {}) noexcept {
     if (events == nullptr) return;
-    events->post(&Observer::on_will, [&] {
-        WillEvent event;
+    events->post(&Observer::on_will, [&](WillEvent& event) {
         event.kind = kind;
         event.path = path.native();
         event.detail = detail;
-        return event;
     });
 }
 

@@ -7,9 +7,9 @@
 #include <cstdint>
 #include <optional>
 #include <utility>
-#include <vector>
 
 #include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/transport/discovery/master.hpp"
 
 namespace redlock { inline namespace v0_6 { namespace detail {
@@ -46,7 +46,7 @@ class SeedAnswers {
         drop_if(answers_, [&](const Master& answer) { return answer.server == server; });
     }
 
-    [[nodiscard]] const std::vector<Master>& all() const noexcept { return answers_; }
+    [[nodiscard]] const SmallVector<Master, 1>& all() const noexcept { return answers_; }
     /// Returns true if the answer's epoch is older than one trusted before.
     [[nodiscard]] bool is_behind(const Master& answer) const noexcept {
         return answer.epoch >= 0 && answer.epoch < newest_epoch_ && is_familiar(answer);
@@ -145,7 +145,7 @@ class SeedAnswers {
     }
 
     std::size_t seed_count_;
-    std::vector<Master> answers_;
+    SmallVector<Master, 1> answers_;
     bool is_newest_reported_ = false;  ///< some answer was not behind, even if it was dropped
     std::int64_t newest_epoch_ = -1;   ///< the last trusted epoch
     Members members_;                  ///< the cluster of the last trusted answer

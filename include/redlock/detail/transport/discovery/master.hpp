@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/uri.hpp"
 #include "redlock/detail/transport/system.hpp"
 
@@ -25,7 +26,7 @@ using Members = std::vector<std::uint64_t>;  ///< see members_of()
 
 /// Appends `word` unless it is empty or already there.
 inline void add_once(std::vector<std::string>& words, std::string_view word) {
-    if (!word.empty() && !has_item(words, word)) words.emplace_back(word);
+    if (!word.empty() && !has_item(words, word)) words.push_back(std::string{word});
 }
 
 /// One place at which the master may be reached.
@@ -50,15 +51,15 @@ struct Master {
     /// A sentinel reads the master's run ID every 10 s, so for this long it may name that of a dead process.
     static constexpr std::chrono::seconds identity_lag{15};
 
-    HostPort server;                         ///< only for comparing answers; connect to `addresses`
-    std::int64_t epoch = -1;                 ///< grows with each failover or move of the slot; -1 if unknown
-    std::chrono::milliseconds since{0};      ///< minimum time as master, by a sentinel's clock
-    std::string run_id{};                    ///< in a cluster, the member's ID; empty if unknown
-    std::string seed;                        ///< the seed that gave this answer
-    Members members{};                       ///< the seed's cluster; empty for a sentinel
-    std::vector<MasterAddress> addresses{};  ///< sorted by rank, then by weight
-    std::string hostname{};                  ///< in a cluster, the master's announced host name
-    std::vector<std::string> run_ids{};      ///< every run ID that a seed reports for the master
+    HostPort server;                     ///< only for comparing answers; connect to `addresses`
+    std::int64_t epoch = -1;             ///< grows with each failover or move of the slot; -1 if unknown
+    std::chrono::milliseconds since{0};  ///< minimum time as master, by a sentinel's clock
+    std::string run_id{};                ///< in a cluster, the member's ID; empty if unknown
+    std::string seed;                    ///< the seed that gave this answer
+    Members members{};                   ///< the seed's cluster; empty for a sentinel
+    SmallVector<MasterAddress, 1> addresses{};  ///< sorted by rank, then by weight
+    std::string hostname{};                     ///< in a cluster, the master's announced host name
+    std::vector<std::string> run_ids{};         ///< every run ID that a seed reports for the master
 
     /// Returns true if `other` is a different server, or the same one after a failover. Two seeds may know
     /// one server process by different names.
