@@ -19,76 +19,76 @@ namespace {
 class RecursiveMutexTest : public testing::Test {
    protected:
     [[nodiscard]] bool another_thread_gets_it() {
-        const auto attempt = [&] { return std::unique_lock{mutex, 10ms}.owns_lock(); };
+        const auto attempt = [&] { return std::unique_lock{mutex_, 10ms}.owns_lock(); };
         return std::async(std::launch::async, attempt).get();
     }
 
-    Cluster cluster{3};
-    Warnings warnings;
-    Redlock locks{cluster.uris(), warnings.added_to(holding_options())};
-    Redlock others{cluster.uris(), holding_options()};
-    RecursiveMutex mutex{locks, "name", {.ttl = 30s}};
+    Cluster cluster_{3};
+    Warnings warnings_;
+    Redlock locks_{cluster_.uris(), warnings_.added_to(holding_options())};
+    Redlock others_{cluster_.uris(), holding_options()};
+    RecursiveMutex mutex_{locks_, "name", {.ttl = 30s}};
 };
 
 TEST_F(RecursiveMutexTest, Only_the_last_unlock_releases) {
-    mutex.lock();
-    const std::uint64_t token = mutex.held().fencing_token();
-    mutex.lock();
-    EXPECT_TRUE(mutex.try_lock());
-    EXPECT_TRUE(mutex.try_lock_for(-1s));
-    EXPECT_TRUE(mutex.try_lock_until(std::chrono::system_clock::now() + 1h));
+    mutex_.lock();
+    const std::uint64_t token = mutex_.held().fencing_token();
+    mutex_.lock();
+    EXPECT_TRUE(mutex_.try_lock());
+    EXPECT_TRUE(mutex_.try_lock_for(-1s));
+    EXPECT_TRUE(mutex_.try_lock_until(std::chrono::system_clock::now() + 1h));
     for (int level = 5; level > 0; --level) {
-        EXPECT_EQ(mutex.held().fencing_token(), token);
-        EXPECT_EQ(others.try_lock("name", 30s).error(), errc::contended);
+        EXPECT_EQ(mutex_.held().fencing_token(), token);
+        EXPECT_EQ(others_.try_lock("name", 30s).error(), errc::contended);
         EXPECT_FALSE(another_thread_gets_it());
-        mutex.unlock();
+        mutex_.unlock();
     }
-    EXPECT_TRUE(got(others.lock("name", {.wait = patience})));
-    const std::lock_guard again{mutex};
-    EXPECT_GT(mutex.held().fencing_token(), token);
+    EXPECT_TRUE(got(others_.lock("name", {.wait = patience})));
+    const std::lock_guard again{mutex_};
+    EXPECT_GT(mutex_.held().fencing_token(), token);
 }
 
 TEST_F(RecursiveMutexTest, A_nested_level_needs_no_node) {
-    const std::lock_guard outer{mutex};
-    for (RedisServer& node : cluster) node.pause();
+    const std::lock_guard outer{mutex_};
+    for (RedisServer& node : cluster_) node.pause();
     {
-        const std::scoped_lock twice{mutex, mutex};
-        EXPECT_TRUE(mutex.held().owns_lock());
+        const std::scoped_lock twice{mutex_, mutex_};
+        EXPECT_TRUE(mutex_.held().owns_lock());
     }
-    for (RedisServer& node : cluster) node.resume();
+    for (RedisServer& node : cluster_) node.resume();
 }
 
 TEST_F(RecursiveMutexTest, A_lost_lease_takes_no_further_level) {
-    mutex.lock();
-    mutex.lock();
-    for (RedisServer& node : cluster) node.query({"SET", "name", "another"});
-    ASSERT_EQ(mutex.held().extend(30s).error(), errc::lost);
+    mutex_.lock();
+    mutex_.lock();
+    for (RedisServer& node : cluster_) node.query({"SET", "name", "another"});
+    ASSERT_EQ(mutex_.held().extend(30s).error(), errc::lost);
     try {
-        mutex.lock();
+        mutex_.lock();
         ADD_FAILURE() << "it nests in a lost lease";
     } catch (const Error& error) {
         EXPECT_EQ(error.failure(), errc::lost);
     }
-    EXPECT_FALSE(mutex.try_lock());
-    EXPECT_FALSE(mutex.try_lock_for(1h));
-    EXPECT_EQ(mutex.last_failure(), errc::lost);
+    EXPECT_FALSE(mutex_.try_lock());
+    EXPECT_FALSE(mutex_.try_lock_for(1h));
+    EXPECT_EQ(mutex_.last_failure(), errc::lost);
 
-    for (RedisServer& node : cluster) node.query({"DEL", "name"});
-    mutex.unlock();
+    for (RedisServer& node : cluster_) node.query({"DEL", "name"});
+    mutex_.unlock();
     EXPECT_FALSE(another_thread_gets_it());
-    mutex.unlock();
+    mutex_.unlock();
     EXPECT_TRUE(eventually(patience, [&] { return another_thread_gets_it(); }));
 }
 
 TEST_F(RecursiveMutexTest, Another_thread_cannot_unlock_it) {
-    const std::lock_guard outer{mutex};
+    const std::lock_guard outer{mutex_};
     {
-        const std::lock_guard inner{mutex};
-        std::thread{[&] { mutex.unlock(); }}.join();
+        const std::lock_guard inner{mutex_};
+        std::thread{[&] { mutex_.unlock(); }}.join();
     }
-    std::thread{[&] { mutex.unlock(); }}.join();
+    std::thread{[&] { mutex_.unlock(); }}.join();
     EXPECT_FALSE(another_thread_gets_it());
-    EXPECT_TRUE(eventually(patience, [&] { return warnings.so_far("nothing was released").size() == 2; }));
+    EXPECT_TRUE(eventually(patience, [&] { return warnings_.so_far("nothing was released").size() == 2; }));
 }
 
 TEST_F(RecursiveMutexTest, Is_a_mutex_between_threads) {
@@ -98,9 +98,9 @@ TEST_F(RecursiveMutexTest, Is_a_mutex_between_threads) {
     for (std::thread& thread : threads) {
         thread = std::thread{[&] {
             for (int i = 0; i < rounds; ++i) {
-                const std::lock_guard outer{mutex};
+                const std::lock_guard outer{mutex_};
                 const int before = counter;
-                { const std::lock_guard inner{mutex}; }
+                { const std::lock_guard inner{mutex_}; }
                 std::this_thread::yield();
                 counter = before + 1;
             }

@@ -24,14 +24,16 @@ namespace redlock { inline namespace v0_6 { namespace detail {
 /// An argument of joined(): a string, or an integer to be written in decimal.
 class Part {
    public:
-    Part(std::string_view text) noexcept : text_{text} {}               // NOLINT(google-explicit-constructor)
-    [[gnu::noinline]] Part(const char* text) noexcept : text_{text} {}  // NOLINT(google-explicit-constructor)
-    Part(const std::string& text) noexcept : text_{text} {}             // NOLINT(google-explicit-constructor)
+    // NOLINTBEGIN(google-explicit-constructor, cppcoreguidelines-pro-type-member-init): see `digits_`
+    Part(std::string_view text) noexcept : text_{text} {}
+    [[gnu::noinline]] Part(const char* text) noexcept : text_{text} {}
+    Part(const std::string& text) noexcept : text_{text} {}
     template <std::integral Number>
-    Part(Number number) noexcept {  // NOLINT(google-explicit-constructor)
+    Part(Number number) noexcept {
         write(number < 0 ? 0 - static_cast<std::uint64_t>(number) : static_cast<std::uint64_t>(number),
               number < 0);
     }
+    // NOLINTEND(google-explicit-constructor, cppcoreguidelines-pro-type-member-init)
     Part(const Part&) = delete;
     Part& operator=(const Part&) = delete;
     ~Part() = default;

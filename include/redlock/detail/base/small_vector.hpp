@@ -100,10 +100,13 @@ class SmallVector {
     }
 
    private:
+    static constexpr std::size_t item_size =
+        sizeof(T);  // NOLINT(bugprone-sizeof-expression): T may be a pointer
+
     void append(const T* values, std::size_t count) {
         reserve(size() + count);
         if constexpr (std::is_trivially_copyable_v<T>) {
-            if (count != 0) std::memcpy(static_cast<void*>(data_ + size_), values, count * sizeof(T));
+            if (count != 0) std::memcpy(static_cast<void*>(data_ + size_), values, count * item_size);
             size_ += static_cast<std::uint32_t>(count);
         } else {
             for (std::size_t i = 0; i < count; ++i, ++size_) ::new (data_ + size_) T(values[i]);
@@ -113,8 +116,8 @@ class SmallVector {
     [[gnu::cold, gnu::noinline]] void grow(std::size_t count) {
         const std::size_t capacity = std::max(count, 2 * size());
         static_assert(alignof(T) <= __STDCPP_DEFAULT_NEW_ALIGNMENT__);
-        if (capacity > std::min<std::size_t>(UINT32_MAX, PTRDIFF_MAX / sizeof(T))) throw std::bad_alloc{};
-        T* const larger = static_cast<T*>(::operator new(capacity * sizeof(T)));
+        if (capacity > std::min<std::size_t>(UINT32_MAX, PTRDIFF_MAX / item_size)) throw std::bad_alloc{};
+        T* const larger = static_cast<T*>(::operator new(capacity* item_size));
         const std::uint32_t size = size_;
         move_elements_to(larger);
         clear();
@@ -125,7 +128,7 @@ class SmallVector {
 
     void move_elements_to(T* place) noexcept {
         if constexpr (std::is_trivially_copyable_v<T>) {
-            std::memcpy(static_cast<void*>(place), data_, size() * sizeof(T));
+            std::memcpy(static_cast<void*>(place), data_, size() * item_size);
         } else {
             for (T& element : *this) ::new (place++) T(std::move(element));
         }

@@ -56,7 +56,7 @@ class AnyRunningCall : protected Call, private TaskDone, private Callback {
           client_{std::move(client)},
           lock_options_{std::move(lock_options)},
           is_adoption_{is_adoption} {
-        owner = &whole;
+        owner = &whole;  // NOLINT(cppcoreguidelines-prefer-member-initializer): it belongs to the base
         // Unwrap the option, or std::function would allocate a wrapper for it.
         if (how.executor)
             executor = make_ref<CountedValue<Executor>>(

@@ -151,7 +151,7 @@ class Inbox {
             call.is_cancelling = false;
             call.cancelled = true;
             if (call.current == nullptr) continue;
-            cancelled.push_back(SuspendedPtr{static_cast<Suspended*>(call.current)});
+            cancelled.emplace_back(static_cast<Suspended*>(call.current));
         }
     }
 

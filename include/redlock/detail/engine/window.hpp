@@ -173,7 +173,7 @@ class AdmissionWindow {
             };
             while (!too_late.empty() && !is_too_late(too_late.back())) push(pop_too_late());
             while (!waiting.empty() && (waiting[0].ticket->decided || is_too_late(waiting[0]))) {
-                if (!waiting[0].ticket->decided) too_late.push_back(Entry{waiting[0]});
+                if (!waiting[0].ticket->decided) too_late.push_back(waiting[0]);
                 if (Entry first = pop(); first.ticket->decided) first.ticket->is_listed = false;
             }
             while (waiting.empty() && !too_late.empty()) {

@@ -91,7 +91,7 @@ class Extender {
             events_.on_revoked(spec, grant);
         }};
         reason = make_ref<CountedValue<Failure>>(failure_of(errc::lost, spec, round));
-        return *reason;
+        return static_cast<const Failure&>(*reason);
     }
 
     /// Extends the lease if a quorum still has it [25] [26]. Extensions of one lease begin one at a time

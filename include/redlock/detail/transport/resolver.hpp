@@ -106,7 +106,7 @@ class Lookups {
             std::array<char, NI_MAXHOST> text{};
             if (::getnameinfo(entry->ai_addr, entry->ai_addrlen, text.data(), text.size(), nullptr, 0,
                               NI_NUMERICHOST) == 0) {
-                outcome.addresses.push_back(text.data());
+                outcome.addresses.emplace_back(text.data());
             }
         }
         if (list != nullptr) ::freeaddrinfo(list);

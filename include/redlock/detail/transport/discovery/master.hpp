@@ -26,7 +26,7 @@ using Members = std::vector<std::uint64_t>;  ///< see members_of()
 
 /// Appends `word` unless it is empty or already there.
 inline void add_once(std::vector<std::string>& words, std::string_view word) {
-    if (!word.empty() && !has_item(words, word)) words.push_back(std::string{word});
+    if (!word.empty() && !has_item(words, word)) words.emplace_back(word);
 }
 
 /// One place at which the master may be reached.
