@@ -38,9 +38,12 @@ class WorkQueue final : public Counted {
     void on_call_begun(Drivable engine) {
         const std::lock_guard lock{mutex_};
         if (is_closed_) return;
-        const void* const self = engine.self;
-        if (find(self) == nullptr) engines_.push_back(std::move(engine));
-        if (find(self)->calls++ == 0) change_.request_stop();
+        Drivable* known = find(engine.self);
+        if (known == nullptr) {
+            engines_.push_back(std::move(engine));
+            known = &engines_[engines_.size() - 1];
+        }
+        if (known->calls++ == 0) change_.request_stop();
     }
     void on_call_ended(const void* self) noexcept {
         const std::lock_guard lock{mutex_};
