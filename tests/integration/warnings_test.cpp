@@ -38,7 +38,7 @@ TEST(RealFaults, R78_a_restart_and_a_wrong_password_each_begin_and_end_once) {
     {
         Redlock locks{server.tcp_uri("app:secret"), log.added_to(patient())};
         warm_up(locks);
-        server.kill();
+        server.terminate();  // a killed server may still accept the reconnect, and then reset it
         work_until_logged(locks, log, "is down");
         server.restart();
         work_until_logged(locks, log, "is up again");
