@@ -179,7 +179,7 @@ struct ClockJumpedEvent : NodeEvent {
     std::chrono::microseconds by{0};  ///< negative if the clock was set back
 };
 
-/// A client that uses a different list of nodes takes locks on this node; see docs/operate/nodes.md.
+/// A client that uses a different list of nodes takes locks on this node; see docs/operate/changes.md.
 struct OtherListEvent : NodeEvent {
     std::string client{};             ///< its Options::client_name, and its owner after an '@'
     std::size_t node_count = 0;       ///< the length of its list

@@ -86,7 +86,7 @@ struct Options {
     /// resource relies on fencing tokens, all its clients must have this on.
     bool fencing = true;
     /// How long a node keeps a resource's fencing counter after its last use. If you lock many different
-    /// names, such as one per order, set ten minutes to save memory; see docs/operate/memory.md. The clients'
+    /// names, such as one per order, set ten minutes to save memory; see docs/operate/nodes.md. The clients'
     /// wall clocks must differ by less than this time. Clients of 0.5 and later may have different values.
     /// 1 s to 10 years.
     std::chrono::milliseconds fence_ttl = std::chrono::hours{24};

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Runs each procedure of "Change the nodes" in docs/operate/nodes.md, under load.
+// Runs each procedure of docs/operate/changes.md, under load.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

@@ -11,7 +11,7 @@ namespace redlock { inline namespace v0_6 { namespace detail::tls_fault {
 inline constexpr std::string_view plain_server = "a plain server?";
 inline constexpr std::string_view plain_client = "it wants TLS: rediss://";
 /// A plain connection was closed.
-inline constexpr std::string_view silent_end = "does it want TLS, rediss://?";
+inline constexpr std::string_view silent_end = "is it exiting, or does it want TLS, rediss://?";
 inline constexpr std::string_view closed_in_handshake = "the node closed the connection in the TLS handshake";
 inline constexpr std::string_view other_name = "TLS: its certificate is not for ";
 inline constexpr std::string_view expired =

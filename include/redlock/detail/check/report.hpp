@@ -70,7 +70,7 @@ inline void examine_node_count(std::size_t count, std::vector<Finding>& findings
 inline void examine_lists(const std::vector<NodeFacts>& all, std::vector<Finding>& findings) {
     constexpr std::string_view remedy =
         "one list for all clients; until then, run only the servers that are in both "
-        "(docs/operate/nodes.md); an unrelated application needs its own Options::meta_prefix";
+        "(docs/operate/changes.md); an unrelated application needs its own Options::meta_prefix";
     std::vector<std::uint64_t> reported;
     for (const Severity severity : {Severity::error, Severity::warning}) {
         for (const NodeFacts& facts : all) {

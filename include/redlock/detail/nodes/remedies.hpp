@@ -32,8 +32,8 @@ template <std::size_t Count>
 inline constexpr std::string_view loading_remedy = "wait until the server has loaded its data";
 inline constexpr std::string_view busy_remedy = "find the long-running script; SCRIPT KILL ends it";
 inline constexpr std::string_view silent_end_remedy =
-    "if it requires TLS: rediss:// in the URI (or rediss+sentinel://, rediss+cluster://), and Options::tls; "
-    "otherwise check that it is running, and read its log";
+    "check that it is running, and read its log; if it requires TLS: rediss:// in the URI (or "
+    "rediss+sentinel://, rediss+cluster://), and Options::tls";
 
 /// Returns the server setting to correct if the master's address in `fault` does not work.
 [[nodiscard]] inline std::string_view address_remedy(std::string_view fault) noexcept {
