@@ -160,13 +160,16 @@ build_tree)
 readme)
     # Run the README's command verbatim, with cmake's default generator.
     unset CMAKE_GENERATOR
-    cp -R -- "$source_dir"/{CMakeLists.txt,LICENSE,cmake,include} "$scratch"
-    command=$(grep -m 1 '^cmake -B build ' "$source_dir/README.md")
+    cp -R -- "$source_dir"/{CMakeLists.txt,CMakePresets.json,LICENSE,cmake,examples,include,src,tools} "$scratch"
+    command=$(grep -m 1 '^cmake --preset ' "$source_dir/README.md")
     read -r -a words <<<"$command"
     [[ ${words[0]-} == cmake ]] || fail 'README.md does not say how to install'
     cd -- "$scratch"
     "$cmake" "${words[@]:1}"
-    "$cmake" --install build --prefix "$scratch/prefix"
+    # The command takes minutes to build, and other cases install it.
+    "$cmake" --install build/install --component redlock-dev --prefix "$scratch/prefix"
+    [[ -f $scratch/prefix/include/redlock/redlock.hpp ]] || fail 'the headers are not installed'
+    grep -q redlock_command build/install/Makefile || fail 'the preset does not build the command'
     ;;
 sub_project)
     # By default, a parent project installs none of our files.

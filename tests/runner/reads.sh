@@ -45,7 +45,7 @@ declare -A reads=(
         tests/runner/search.sh"
     [bare]="$(folders_of unit sim roots header packages) $short_set $installed examples packaging tools"
     [matrix]="$(folders_of unit sim memory tls async asio testing opentelemetry header consumer matrix) $short_set
-        tests/roots/parts.sh tests/compat/release_* tests/compat/with_node.sh tests/docs/blocks.py docs/guide/traces.md
+        tests/roots/parts.sh tests/compat/release_* tests/compat/with_node.sh tests/docs/blocks.py docs/operate/monitoring.md
         examples/testing *.clang-tidy tests/tidy.py"
     [libcxx]="$(folders_of unit sim async testing) $short_set $platform"
     [newest-gcc]="$(folders_of unit sim async testing) $short_set $platform"
