@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Prints the site's navigation as Doxygen pages: the groups of the README's index, and the developers' pages."""
+"""Prints the site's navigation as Doxygen pages: the groups of the manual's index, and the developers' pages."""
 
 import pathlib
 import re
@@ -14,9 +14,9 @@ def name_of(path: pathlib.Path, place: str) -> str:
 
 
 def groups() -> dict[str, list[pathlib.Path]]:
-    index = (ROOT / "README.md").read_text(encoding="utf-8").partition("## Documentation")[2]
+    index = (ROOT / "docs/README.md").read_text(encoding="utf-8")
     parts = re.split(r"^\| \*\*(.*)\*\* \|", index, flags=re.MULTILINE)
-    found = {title: [ROOT / path for path in re.findall(r"\]\(([^)#]+\.md)\)", rows)]
+    found = {title: [(ROOT / "docs" / path).resolve() for path in re.findall(r"\]\(([^)#]+\.md)\)", rows)]
              for title, rows in zip(parts[1::2], parts[2::2])}
     found["Internals"] = sorted((ROOT / "docs/internals").glob("*.md"))
     found["Tests"] = [ROOT / "tests/README.md", *sorted((ROOT / "tests").glob("*/**/README.md"))]

@@ -3,7 +3,7 @@
 """Doxygen's input filter: rewrites each header and document so that Doxygen reads it the way a person would.
 
 In a header, declarations with no empty line between them share the comment above the first. Boilerplate members (moving,
-assigning, comparing) are hidden. In a document, headings get the anchors that links use, and links to files outside the site
+assigning, comparing) are hidden. In a document, headings get the anchors that links use, and links to folders
 become their path. Line numbers are preserved.
 """
 
@@ -83,7 +83,7 @@ def read_document(path, text):
             return found[0]
         file, _, place = target.partition("#")
         other = (path.parent / file).resolve() if file else path
-        if other.suffix != ".md":
+        if other.is_dir():
             name = other.relative_to(ROOT).as_posix()
             return words[1:-1] if name in words else f"{words[1:-1]} (`{name}`)"
         name = name_of(other, place or "top")
@@ -106,7 +106,7 @@ def read_document(path, text):
                 name = name_of(path, slug(heading[2]) if names else "top")
                 names.append(name)
                 if names.count(name) > 1:  # number duplicates, as GitHub does
-                    name += f"_{names.count(name) - 1}"
+                    name += f"-{names.count(name) - 1}"
                 line = f"{heading[1]} {heading[2].replace('`', '')} {{#{name if name != FIRST_PAGE else 'mainpage'}}}\n"
         lines.append(line)
     return lines

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Builds the site: the documents and the API reference, as HTML. An undocumented public name or a broken link is an
-# error.
+# Builds the site: the documents, the files that they link to and the API reference, as HTML.
+# An undocumented public name or a broken link is an error.
 #
 #   docs/site.sh [DIR]    writes to DIR, or to build/site by default
 #
@@ -17,7 +17,7 @@ work=$(mktemp -d)
 trap 'rm -rf -- "$work"' EXIT
 mkdir -p -- "$out" "$work/site"
 version=$(sed -n 's/^#define REDLOCK_VERSION "\(.*\)"$/\1/p' include/redlock/version.hpp)
-python3 -B docs/navigation.py >"$work/navigation.dox"
+{ python3 -B docs/navigation.py && python3 -B docs/files.py "$work/site"; } >"$work/navigation.dox"
 {
     cat docs/Doxyfile
     printf 'INPUT += "%s"\n' "$work/navigation.dox" tests/README.md tests/*/README.md tests/*/*/README.md

@@ -22,7 +22,6 @@ std::string compute() {
     return "the report of process " + std::to_string(::getpid());
 }
 
-// [cached]
 std::string cached(redlock::Redlock& locks, example::Redis& cache, const std::string& key) {
     if (auto value = cache.get(key)) return *value;  // a hit needs no lock
 
@@ -33,7 +32,6 @@ std::string cached(redlock::Redlock& locks, example::Redis& cache, const std::st
     cache.run("SET %s %s EX 60", key, value);  // before the lock is released
     return value;
 }
-// [cached end]
 
 }  // namespace
 

@@ -37,6 +37,7 @@ namespace {
 constexpr auto batch_time = 3s;
 constexpr timeval store_timeout{.tv_sec = 1, .tv_usec = 0};
 
+// [signals]
 /// Turns SIGTERM and Ctrl-C into a stop request. Call it before any thread starts. If you start other
 /// programs, unblock the signals for them.
 std::stop_token stop_on_signals() {
@@ -51,6 +52,7 @@ std::stop_token stop_on_signals() {
     }}.detach();
     return stop.get_token();
 }
+// [signals end]
 
 /// Sleeps, but wakes up for a stop request.
 void pause(std::chrono::milliseconds time, const std::stop_token& stop) {

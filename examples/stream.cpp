@@ -53,7 +53,6 @@ std::vector<Entry> read_after(Redis& redis, const std::string& stream, const std
     return entries;
 }
 
-// [reader]
 /// To continue after a restart, a reader saves both members together.
 struct Reader {
     std::string position = "0";                    ///< the id of the last entry read
@@ -68,7 +67,6 @@ struct Reader {
         return true;
     }
 };
-// [reader end]
 
 void catch_up(Reader& reader, Redis& redis, const std::string& stream) {
     for (const Entry& entry : read_after(redis, stream, reader.position)) {

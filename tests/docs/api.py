@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Checks that docs/reference/api.md lists exactly the names that the public headers declare.
+"""Checks that docs/reference/api.md lists exactly the names that the public headers declare for users.
 
 A row lists names in its first cell, in backticks. Under a heading that names a class, they are members of that class.
 Elsewhere they are relative to the namespace redlock. The page calls BasicLock by its alias Lock, and so on.
@@ -20,6 +20,11 @@ PAGE = "docs/reference/api.md"
 
 # Only the library, the compiler or Asio uses these.
 INTERNAL = {"detail", "promise_type", "await_resume", "rebind_executor"}
+# The same goes for these names with their members, and for this header.
+NOT_CALLED = re.compile(r"Async::Async$|Endpoints::Item|Failure::(set_|add_)|Lock::operator const bool&|Options::defaults"
+                        r"|LeaseClock::time_point::(reading|time_point)|Task::take|Token::Token|hiredis::FreeReply"
+                        r"|make_error_code|testing::Node::Node")
+NOT_INCLUDED = {"fence_errors.hpp"}
 
 COMMENT_OR_LITERAL = re.compile(r"""//[^\n]*|/\*.*?\*/|R"(\w*)\(.*?\)\1"|"(\\.|[^"\\])*"|(?<!\w)'(\\.|[^'\\])+'""",
                                 re.DOTALL)
@@ -104,7 +109,7 @@ def public_names(headers):
     for header, text in headers.items():
         for code in variants(text):
             for outermost, *path in declarations(code):
-                if outermost == "redlock" and INTERNAL.isdisjoint(path):
+                if outermost == "redlock" and INTERNAL.isdisjoint(path) and not NOT_CALLED.match("::".join(path)):
                     names.setdefault("::".join(path), set()).add(header)
     return names
 
@@ -120,7 +125,7 @@ def linked_headers(text):
 
 def problems_of(headers, page):
     names, listed = public_names(headers), set()
-    problems = [f"{header} has no link" for header in sorted(headers.keys() - linked_headers(page))]
+    problems = [f"{header} has no link" for header in sorted(headers.keys() - NOT_INCLUDED - linked_headers(page))]
     for title, text in check.sections(page).items():
         if title not in names:
             listed.update(names_in_rows(text))
@@ -129,7 +134,7 @@ def problems_of(headers, page):
         if names[title].isdisjoint(linked_headers(text)):
             problems.append(f"the section {title} has no link to {' or '.join(sorted(names[title]))}")
     problems += [f"{name} of {min(names[name])} has no row" for name in sorted(names.keys() - listed)]
-    return problems + [f"no public header declares {name}" for name in sorted(listed - names.keys())]
+    return problems + [f"no public header declares {name} for users" for name in sorted(listed - names.keys())]
 
 
 def read_headers(root=ROOT):

@@ -111,7 +111,13 @@ class Page(unittest.TestCase):
 
     def test_a_row_for_nothing(self):
         self.assertEqual(problems(page=PAGE + "| `gone(a)`, `Lock::hidden()`, `unlock()` |"),
-                         [f"no public header declares {name}" for name in ("Lock::hidden", "gone", "unlock")])
+                         [f"no public header declares {name} for users" for name in ("Lock::hidden", "gone", "unlock")])
+
+    def test_a_row_for_what_no_user_calls(self):
+        code = "int make_error_code();"
+        self.assertEqual(problems(free=code), [])
+        self.assertEqual(problems(free=code, page=PAGE + "| `make_error_code()` |"),
+                         ["no public header declares make_error_code for users"])
 
     def test_a_section_without_its_header(self):
         self.assertEqual(problems(page=PAGE.replace(LINK, "", 1)), ["the section Lock has no link to lock.hpp"])

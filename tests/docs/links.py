@@ -19,7 +19,8 @@ def headings(path):
     text = re.sub(r"^ *```.*?^ *```", "", path.read_text(encoding="utf-8"), flags=re.MULTILINE | re.DOTALL)
     found = re.findall(r"^#+ (.*)$", text, flags=re.MULTILINE)
     explicit = set(re.findall(r'<a id="([\w-]+)">', text))
-    return explicit | {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in found}
+    names = [re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in found]
+    return explicit | {*names, *(f"{name}-{number}" for name in names for number in range(1, names.count(name)))}
 
 
 def problems():

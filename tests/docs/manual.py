@@ -2,10 +2,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks the manual, which is the README and the pages outside docs/internals.
 
-- The README is short and lists every page.
+- The README is short, and the index lists every page.
 - A page outside the reference is short, starts with an example and ends with its limits.
 - No page names a commit, a seed, a rule or a test.
-- The reference has every option, finding and event of the headers.
+- Only the pages for the API, the options and upgrading say since when something exists.
+- The reference has every option, finding and event of the headers, and the page on monitoring has every alert.
 - Every page that the code names by its path exists.
 """
 
@@ -19,6 +20,9 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 README_WORDS_MAX = 1300
 PAGE_WORDS_MAX = 1200
 CONTRIBUTING_LINES_MAX = 60
+INDEX = "docs/README.md"
+WITH_HISTORY = {f"docs/reference/{name}.md" for name in ("api", "options", "upgrading")}
+ALERTS, ALERTS_PAGE = "examples/metrics/rules.yml", "docs/operate/monitoring.md"
 
 DEVELOPERS_ONLY = re.compile(r"\b(?=\d*[a-f])(?=[a-f]*\d)[0-9a-f]{7}\b|--seed \d|\bR\d+\b|\b[A-Z]\w+\.\w+(?:_\w+){3,}")
 
@@ -36,7 +40,7 @@ LISTS = (
 def read_tree(root):
     """Returns the texts of check.py, and those of the tools, the build and the templates for issues."""
     texts = check.read_tree(root)
-    for folder in ("tools", "cmake", "packaging", ".github"):
+    for folder in ("tools", "cmake", "packaging", ".github", "examples/metrics"):
         for path in (root / folder).rglob("*"):
             if path.suffix in {*check.ENDINGS, ".1", ".yml"}:
                 texts[path.relative_to(root).as_posix()] = path.read_text(encoding="utf-8")
@@ -44,7 +48,7 @@ def read_tree(root):
 
 
 def pages_of(texts):
-    return {path: text for path, text in texts.items() if re.fullmatch(r"docs/(?!internals/).*\.md", path)}
+    return {path: text for path, text in texts.items() if re.fullmatch(r"docs/(?!internals/).*/.*\.md", path)}
 
 
 def too_long(name, text, limit):
@@ -67,8 +71,10 @@ def wrong_pages(texts):
     if len(texts["CONTRIBUTING.md"].splitlines()) > CONTRIBUTING_LINES_MAX:
         yield f"CONTRIBUTING.md has more than {CONTRIBUTING_LINES_MAX} lines"
     for path, text in pages.items():
-        if f"]({path})" not in readme.partition("## Documentation")[2]:
-            yield f"{path} is not in the README's index"
+        if f"]({path.removeprefix('docs/')})" not in texts[INDEX]:
+            yield f"{path} is not in the index"
+        if path not in WITH_HISTORY and re.search(r"(since|before|version)\s+0\.\d", text, re.IGNORECASE):
+            yield f"{path} speaks of an earlier release"
         if not path.startswith("docs/reference/"):
             yield from wrong_form(path, text)
         for name in DEVELOPERS_ONLY.findall(text):
@@ -86,6 +92,12 @@ def missing_names(texts):
         yield from (f"{path} lacks {name}" for name in names if not re.search(f"`{name}[`.]", first_cells))
 
 
+def missing_alerts(texts):
+    alerts = re.findall(r"- alert: (\w+)", texts[ALERTS])
+    rows = re.findall(r"^\| \**`(Redlock\w+)`", texts[ALERTS_PAGE], re.MULTILINE)
+    yield from (f"{ALERTS_PAGE} and {ALERTS} disagree on {name}" for name in sorted({*alerts} ^ {*rows}))
+
+
 def missing_pages(texts):
     for path, text in texts.items():
         if not path.endswith(".md") and not path.startswith(("tests/compat/release_", "tests/docs/manual_test")):
@@ -94,7 +106,7 @@ def missing_pages(texts):
 
 
 def problems_of(texts):
-    return [*wrong_pages(texts), *missing_names(texts), *missing_pages(texts)]
+    return [*wrong_pages(texts), *missing_names(texts), *missing_alerts(texts), *missing_pages(texts)]
 
 
 if __name__ == "__main__":

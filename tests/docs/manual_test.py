@@ -23,7 +23,13 @@ class Notices(unittest.TestCase):
     def test_a_page_without_its_form(self):
         self.notices("does not start with an example", PAGE, "# Lock\n", "# Lock\n" + "word " * 80)
         self.notices("does not end with its limits", PAGE, "## Limits", "## Limits\n## More")
-        self.notices("is not in the README's index", "README.md", PAGE, "docs/guide/connect.md")
+        self.notices("is not in the index", "docs/README.md", "guide/lock.md", "guide/connect.md")
+
+    def test_history(self):
+        self.notices("speaks of an earlier release", PAGE, "## Limits", "(since\n0.5)\n## Limits")
+
+    def test_an_alert_without_a_row(self):
+        self.notices("disagree on RedlockNovel", manual.ALERTS, "RedlockNodeDown", "RedlockNovel")
 
     def test_names_for_developers(self):
         for name in ("a76b7b8", "--seed 5", "R12", "Late.a_set_is_undone"):
