@@ -6,7 +6,7 @@ import subprocess
 
 from markdown_tables import cell
 from results import Row
-from ways import OURS
+from ways import OURS, RELEASE
 
 PANELS = {"rate_1": "new names, 1 caller", "rate_64": "new names, 64 callers", "all_up": "one name, 8 processes",
           "one_hung": "and a server hung", "one_killed": "or killed"}
@@ -22,8 +22,8 @@ def bar(row: Row, figure: str) -> str:
 
 
 def draw(rows: list[Row], path: pathlib.Path, caption: str) -> bool:
-    """Returns false if there is nothing to draw."""
-    rows = [row for row in rows if PANELS.keys() & row.samples.keys()]
+    """Returns false if there is nothing to draw. The picture is for the manual, so it omits our earlier release."""
+    rows = [row for row in rows if row.way.name != RELEASE and PANELS.keys() & row.samples.keys()]
     most = {figure: max([1, *(value for row in rows for value in row.values(figure))])
             for figure in PANELS if any(figure in row.samples for row in rows)}
     if not rows:

@@ -21,9 +21,9 @@ PAGE = "docs/reference/api.md"
 # Only the library, the compiler or Asio uses these.
 INTERNAL = {"detail", "promise_type", "await_resume", "rebind_executor"}
 # The same goes for these names with their members, and for this header.
-NOT_CALLED = re.compile(r"Async::Async$|Endpoints::Item|Failure::(set_|add_)|Lock::operator const bool&|Options::defaults"
+NOT_CALLED = re.compile(r"Async::Async$|Endpoints::Item|Failure::(set_|add_)|Lock::operator const bool&"
                         r"|LeaseClock::time_point::(reading|time_point)|Task::take|Token::Token|hiredis::FreeReply"
-                        r"|make_error_code|testing::Node::Node")
+                        r"|Options::defaults|make_error_code|testing::Node::Node")
 NOT_INCLUDED = {"fence_errors.hpp"}
 
 COMMENT_OR_LITERAL = re.compile(r"""//[^\n]*|/\*.*?\*/|R"(\w*)\(.*?\)\1"|"(\\.|[^"\\])*"|(?<!\w)'(\\.|[^'\\])+'""",
