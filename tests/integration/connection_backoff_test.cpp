@@ -56,6 +56,22 @@ TEST(ConnectionBackoff, R22_an_answer_does_not_reset_the_backoff_if_the_node_kee
     EXPECT_LE(node.accepted(), a_few + 4);
 }
 
+// A replica answers what only reads. If the client may not run INFO, it learns the role from the next write.
+TEST(ConnectionBackoff, R22_an_answer_does_not_reset_the_backoff_if_the_client_keeps_dropping_the_node) {
+    const FakeNode node = agreeable_node();
+    DrivenTransport driven{{node.uri()}};
+    std::size_t drops = 0;
+    driven.poll_for(1s, [&] {
+        if (driven.replies.size() > drops) {
+            drops = driven.replies.size();
+            driven.transport().drop(0, {Vote::refused, "READONLY"});
+        }
+        static_cast<void>(driven.send({"GET", "name"}));
+    });
+    EXPECT_GT(drops, 1U);
+    EXPECT_LE(node.accepted(), a_few + 4);
+}
+
 TEST(ConnectionBackoff, R22_an_error_reply_does_not_reset_the_backoff) {
     for (const std::string error :
          {"-READONLY You can't write against a read only replica.", "-MOVED 1 a:1",

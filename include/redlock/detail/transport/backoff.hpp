@@ -38,9 +38,14 @@ class Backoff {
     /// try is immediate. A connection that ended before any answer counts as a failure (R22), and so does a
     /// series of short-lived ones. The delay counts from `up_since`, so a long-lived connection causes none.
     void on_end(TimePoint up_since, TimePoint now, bool has_answered) {
+        count_end(up_since, now);
+        if (!has_answered || is_flapping(now)) grow(up_since);
+    }
+
+    /// After a series of short-lived connections, an answer no longer resets the delay.
+    void count_end(TimePoint up_since, TimePoint now) noexcept {
         damper_.steady_from(point_of(up_since));
         damper_.on_failure(point_of(now));
-        if (!has_answered || is_flapping(now)) grow(up_since);
     }
 
     /// Records a failure. The delay counts from `since`. If a connect has failed, `took` is its duration.
@@ -63,7 +68,7 @@ class Backoff {
         return {time.time_since_epoch(), time.time_since_epoch()};
     }
 
-    /// Detects a node that keeps answering once and hanging up.
+    /// Detects a node that keeps answering once and then hangs up, or is dropped.
     [[nodiscard]] bool is_flapping(TimePoint now) const noexcept { return damper_.flaps(point_of(now)) > 3; }
 
     GrowingDelay delay_;

@@ -63,6 +63,7 @@ class Connection final : public Counted {
     void drop(const Fault& fault) {
         fault_.set(fault);
         attempt_.reset();
+        if (has_answered_) backoff_.count_end(up_since_, now());  // even a replica answers some requests
         close_stream();
         route_.on_useless();
         backoff_.grow(now());
