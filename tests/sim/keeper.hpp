@@ -123,6 +123,7 @@ class Keeper {
     }
 
     Task<SimLeasePtr> hand_over_to_itself(SimLeasePtr lease, Random& random) {
+        quiet_repairs_.on_detach(lease);
         co_await client_.hand_over(lease, random);
         std::optional<HandedOver> handed = client_.handovers_.take_once();
         if (!handed || client_.is_over_) co_return nullptr;

@@ -18,9 +18,10 @@
 
 namespace redlock::sim {
 
-/// Counts the requests that name a holder's token, apart from its renewals and the watch. A renewal asks for
-/// the whole ttl, and does not come right after another. Only those locks count that every node has when the
-/// trouble starts, and that are held without a share() until it ends. The others cause requests of their own.
+/// Counts the requests that name a holder's token, apart from its renewals, detach() and the watch. A renewal
+/// asks for the whole ttl, and does not come right after another. Only those locks count that every node has
+/// when the trouble starts, and that are held without a share() until it ends. The others cause requests of
+/// their own.
 class QuietRepairs {
    public:
     QuietRepairs(const Plan& plan, const Instant& now, History& history, std::vector<SimNode>& nodes)
@@ -44,6 +45,11 @@ class QuietRepairs {
     /// Call it before a share(), which sends requests even if it fails.
     void on_share(const SimLeasePtr& lease) { std::erase(locks_, lease); }
 
+    /// Call it before a detach(). If other readers share the token, that call confirms it with one request.
+    void on_detach(const SimLeasePtr& lease) {
+        for (auto& counts : counts_) ++counts[std::string{lease->grant->token.str()}].detaches;
+    }
+
     /// Call it just before the node takes keys again.
     void end() {
         std::erase_if(locks_,
@@ -66,7 +72,8 @@ class QuietRepairs {
 
    private:
     struct Count {
-        Instant next_renewal{0};  ///< the earliest
+        Instant next_renewal{0};   ///< the earliest
+        std::size_t detaches = 0;  ///< whose request has not come yet
         std::size_t extra = 0;
     };
 
@@ -76,6 +83,9 @@ class QuietRepairs {
         Count& count = counts_[node][std::string{token}];
         if (now_ >= count.next_renewal && std::ranges::find(words, ttl_) != words.end()) {
             count.next_renewal = now_ + Instant{plan_.ttl} / 12;  // a quarter of the usual period
+        } else if (count.detaches > 0) {
+            REDLOCK_MARK("detach_beside_closed_node", true);
+            --count.detaches;
         } else {
             ++count.extra;
         }

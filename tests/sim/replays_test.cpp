@@ -164,6 +164,10 @@ TEST(Replay, a_first_attempt_under_decide_stops_chasing_a_busy_permit) {
     replay({Family::fairness, 64'486}, "waiter_is_outpaced");
 }
 
+TEST(Replay, the_request_of_a_reader_that_detaches_is_no_repair) {
+    replay({Family::keeping, 168'338'665'517}, "detach_beside_closed_node");
+}
+
 // One client is ten times as far from a node as the others, and there is no node to spare.
 TEST(Replay, a_race_may_stay_undecided_if_the_patience_is_too_short_for_the_farthest_contender) {
     replay_with_any_seed(race_after(plan_of({Family::granting, 13'689'860})), Excuse::far_contender);
