@@ -409,6 +409,21 @@ TEST(AsyncEnd, a_coroutine_that_is_destroyed_leaves_no_key) {
     EXPECT_TRUE(got(locks.try_lock("name", 60s)));
 }
 
+TEST(AsyncEnd, a_coroutine_may_be_destroyed_after_its_call_has_ended_but_before_it_is_resumed) {
+    Cluster cluster{1};
+    auto locks = connect_to(cluster);
+    warm_up(locks);
+    const auto work = [&]() -> Started { static_cast<void>(co_await locks.async_try_lock("name", 600s)); };
+    {
+        const Started started = work();
+        // A blocking call reads the earlier call's answer too, but resumes no coroutine.
+        EXPECT_TRUE(got(locks.try_lock("other", 60s)));
+        EXPECT_FALSE(started.is_done());
+    }
+    locks.poll();
+    EXPECT_TRUE(driven_until(locks, [&] { return cluster.keys_left().empty(); }));
+}
+
 TEST(AsyncEnd, calls_in_progress_are_cancelled_with_their_redlock) {
     Cluster cluster{3};
     auto holder = connect_to(cluster);

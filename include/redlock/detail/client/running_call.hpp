@@ -189,7 +189,7 @@ class AnyRunningCall : protected Call, private TaskDone, private Callback {
 
     /// Resumes the coroutine on the right thread, after the call has ended.
     void run() noexcept override {
-        REDLOCK_ASSERT(has_result_ && (state_ == State::ended || state_ == State::abandoned));
+        REDLOCK_ASSERT(state_ == State::ended || state_ == State::abandoned);
         const Ref<const Counted> call{owner};
         if (state_ == State::abandoned) {
             host_.calls().on_ended();
