@@ -60,6 +60,18 @@ TEST_F(CheckedTls, The_servers_certificate) {
     EXPECT_THAT(advice_on(ca_.issue({.from = 1h})), StartsWith("tls_failed: correct the wall clock"));
 }
 
+TEST_F(CheckedTls, A_check_during_the_backoff_names_the_same_cause) {
+    write("bad", CertificateAuthority{}.issue());
+    RedisServer server{{.tls = server_files("bad")}};
+    Options options = patient();
+    options.tls = tls();
+    options.connect_timeout = 10s;
+    options.reconnect_min = options.reconnect_max = 1h;
+    Redlock locks{{server.tls_uri()}, options};
+    for (const char* when : {"at the first connect", "during the backoff"})
+        EXPECT_THAT(to_string(locks.check().value()), HasSubstr("tls_failed")) << when;
+}
+
 TEST_F(CheckedTls, Our_certificate) {
     RedisServer server{with_tls(true)};
     EXPECT_THAT(advice(server.tls_uri(), tls()),
