@@ -83,6 +83,18 @@ TEST_F(LateQuorum, R68_renewals_and_the_watch_teach_nothing) {
     EXPECT_FALSE(survives(55ms, a_try()));
 }
 
+TEST_F(LateQuorum, R68_a_renewal_that_is_answered_after_the_lock_has_expired_teaches_nothing) {
+    const auto lease = client->lock("held", {.ttl = 900ms, .renew = true});
+    lease->renewal = {900ms, lease->acquired_at + 1h};
+    client->keep(lease);
+    for (std::size_t node = 0; node < 3; ++node) world.hang(node);
+    client->pass(1s);
+    ASSERT_NE(lease->state(), detail::LeaseState::held);
+    for (std::size_t node = 0; node < 3; ++node) world.resume(node);
+    client->pass(10ms);
+    EXPECT_FALSE(survives(55ms, a_try()));
+}
+
 TEST_F(LateQuorum, R68_counts_for_an_hour_after_the_last_call_that_needed_it) {
     EXPECT_FALSE(survives(200ms, a_try()));
     for (int i = 0; i < 2; ++i) {
