@@ -210,6 +210,20 @@ TEST(ConnectionBackoff, R22_the_backoff_applies_to_a_node_that_answers_only_TIME
     EXPECT_GE(node.count("TIME"), 1U);
 }
 
+TEST(ConnectionBackoff, R22_a_node_that_answers_TIME_and_hangs_up_is_not_tried_again_at_once) {
+    FakeNode node = scripted_node([](const Request& request) -> Answer {
+        if (request[0] == "TIME") return "*2\r\n$10\r\n1750000000\r\n$1\r\n0\r\n";
+        const bool is_of_lock = request[0].starts_with("EVAL") && request.size() > 2 && request[2] != "0";
+        return is_of_lock ? Answer{{}, true} : agreeable_answer(request);
+    });
+    Options options = patient();
+    options.reconnect_min = options.reconnect_max = 1h;
+    Redlock locks{{node.uri()}, options};
+    for (int call = 0; call < 3; ++call) EXPECT_FALSE(got(locks.try_lock("name", 60s)));
+    EXPECT_EQ(node.accepted(), 1U);
+    EXPECT_GE(node.count("TIME"), 1U);
+}
+
 // Until the release arrives, the next holder cannot restore its key on that node.
 TEST(ConnectionBackoff, R64_a_pending_release_reconnects_at_the_pace_of_the_watch) {
     std::atomic<bool> is_down{false};
