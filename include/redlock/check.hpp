@@ -14,7 +14,7 @@
 
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_6 {
+namespace redlock { inline namespace v0_7 {
 
 /// How bad a finding is.
 enum class Severity : std::uint8_t {

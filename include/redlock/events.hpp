@@ -14,7 +14,7 @@
 
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_6 {
+namespace redlock { inline namespace v0_7 {
 
 /// The base of all events. None contains a password, user name or Token; fencing tokens are not secret.
 struct Event {

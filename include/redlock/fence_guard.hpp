@@ -17,7 +17,7 @@
 #include "redlock/fence_errors.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_6 {
+namespace redlock { inline namespace v0_7 {
 
 namespace detail {
 

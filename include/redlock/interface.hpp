@@ -27,7 +27,7 @@
 #include "redlock/result.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_6 {
+namespace redlock { inline namespace v0_7 {
 
 namespace detail {
 /// True if `lock` came from `locks` or is empty. Used by <redlock/asio.hpp>.

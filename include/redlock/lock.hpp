@@ -22,7 +22,7 @@
 #include "redlock/result.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_6 {
+namespace redlock { inline namespace v0_7 {
 
 namespace detail {
 template <class Transport, class Clock>

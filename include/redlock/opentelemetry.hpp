@@ -25,7 +25,7 @@
 #include "redlock/events.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_6 {
+namespace redlock { inline namespace v0_7 {
 
 /// The options of an OpenTelemetryObserver.
 struct OpenTelemetryOptions {

@@ -16,7 +16,7 @@
 #include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/uri.hpp"
 
-namespace redlock { inline namespace v0_6 {
+namespace redlock { inline namespace v0_7 {
 
 REDLOCK_INLINE std::string Endpoint::display() const {
     const bool is_socket = scheme_ == Scheme::unix_socket;

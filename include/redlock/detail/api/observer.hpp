@@ -19,7 +19,7 @@
 #include "redlock/detail/base/times.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 
-namespace redlock { inline namespace v0_6 {
+namespace redlock { inline namespace v0_7 {
 
 namespace detail {
 

@@ -18,7 +18,7 @@
 #endif
 #endif
 
-namespace redlock { inline namespace v0_6 { namespace detail {
+namespace redlock { inline namespace v0_7 { namespace detail {
 
 /// While a Recycler exists, its thread keeps the blocks that it frees and hands them out again. It must be a
 /// local variable of a plain function, so nothing is left behind when the thread returns from the library.

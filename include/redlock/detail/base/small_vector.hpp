@@ -12,7 +12,7 @@
 #include <type_traits>
 #include <utility>
 
-namespace redlock { inline namespace v0_6 { namespace detail {
+namespace redlock { inline namespace v0_7 { namespace detail {
 
 /// Returns `i`. A span checks it, if the standard library's assertions are on.
 [[nodiscard]] inline std::size_t checked_index(std::size_t i, const void* items, std::size_t size) noexcept {

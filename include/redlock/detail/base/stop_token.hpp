@@ -7,7 +7,7 @@
 #include "redlock/version.hpp"
 
 #if defined(_LIBCPP_VERSION) && !defined(__cpp_lib_jthread) && __cplusplus >= 202002L
-namespace redlock { inline namespace v0_6 {  // clang reads one token ahead, which must not be the #include
+namespace redlock { inline namespace v0_7 {  // clang reads one token ahead, which must not be the #include
 static_assert(false,
               "redlock needs std::stop_token: use libc++ 20 or later, or add -fexperimental-library for "
               "libc++ 18 and 19");

@@ -21,7 +21,7 @@
 #include "redlock/detail/protocol/info.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_6 { namespace detail {
+namespace redlock { inline namespace v0_7 { namespace detail {
 
 /// By how much the quarantine must exceed the longest ttl.
 struct QuarantineMargin {

@@ -9,7 +9,7 @@
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_6 { namespace detail {
+namespace redlock { inline namespace v0_7 { namespace detail {
 
 class WorkQueue;
 

@@ -33,7 +33,7 @@
 #include "redlock/options.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock { inline namespace v0_6 { namespace detail {
+namespace redlock { inline namespace v0_7 { namespace detail {
 
 class Engine final : public Scheduler {
    public:

@@ -13,7 +13,7 @@
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
-namespace redlock { inline namespace v0_6 { namespace detail {
+namespace redlock { inline namespace v0_7 { namespace detail {
 
 /// `text` applies if the fault contains `words`.
 struct Remedy {

@@ -4,7 +4,7 @@
 
 #include <cstddef>
 
-namespace redlock { inline namespace v0_6 { namespace detail {
+namespace redlock { inline namespace v0_7 { namespace detail {
 
 /// The shares are limits that overlap, and add up to more than the whole. Node enforces the backlog itself.
 struct BacklogShares {

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <string_view>
 
-namespace redlock { inline namespace v0_6 { namespace detail {
+namespace redlock { inline namespace v0_7 { namespace detail {
 
 /// A Lua script, and its index in `every_script`. text_of() joins its parts.
 struct Script {

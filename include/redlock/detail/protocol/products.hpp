@@ -8,7 +8,7 @@
 
 #include "redlock/detail/protocol/info.hpp"
 
-namespace redlock { inline namespace v0_6 { namespace detail {
+namespace redlock { inline namespace v0_7 { namespace detail {
 
 struct Product {
     enum class Kind : std::uint8_t { redis, valkey, dragonfly, garnet, kvrocks };

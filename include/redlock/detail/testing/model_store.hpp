@@ -18,7 +18,7 @@
 #include "redlock/detail/protocol/lua.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_6 { namespace detail {
+namespace redlock { inline namespace v0_7 { namespace detail {
 
 class ModelStore {
    public:

@@ -13,7 +13,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_6 { namespace detail {
+namespace redlock { inline namespace v0_7 { namespace detail {
 
 /// The folder must be empty when this is destroyed.
 class SocketFolder {

@@ -15,7 +15,7 @@
 #include "redlock/detail/waiting/local_queues.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_6 { namespace detail {
+namespace redlock { inline namespace v0_7 { namespace detail {
 
 /// Each waiting call has its own tracker, which never changes the queue.
 class FailureTracker {
