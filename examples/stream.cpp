@@ -58,11 +58,11 @@ struct Reader {
     std::string position = "0";                    ///< the id of the last entry read
     std::map<std::string, std::uint64_t> largest;  ///< the largest token so far, per resource
 
-    /// Call this for every entry, in order. Returns false if a late holder wrote it.
+    /// Call this for every entry, in order. Returns false if its token is late, or 0, which is no token.
     bool accept(const Entry& entry) {
         position = entry.id;
         std::uint64_t& token = largest[entry.resource];
-        if (entry.token < token) return false;
+        if (entry.token == 0 || entry.token < token) return false;
         token = entry.token;
         return true;
     }
@@ -105,6 +105,11 @@ void play(const std::string& nodes, Redis& redis, const std::string& stream) {
     append(redis, stream, order, slow.fencing_token(), "slow: order shipped");
     append(redis, stream, invoice, other.fencing_token(), "slow: invoice printed");
     append(redis, stream, order, quick.fencing_token(), "quick: order cancelled");
+    catch_up(reader, redis, stream);
+
+    std::cout << "quick writes to a refund that it has not locked, so its token for that name is 0.\n";
+    const std::string refund = stream + "/refund";
+    append(redis, stream, refund, quick.fencing_token(refund), "quick: refund paid");
     catch_up(reader, redis, stream);
 }
 

@@ -84,12 +84,13 @@ class BasicLock {
     /// - If the Redlock is gone and this is its last Lock, it blocks like the Redlock's destructor.
     ~BasicLock();
 
-    /// Returns the first resource, or all of them. Empty if moved-from.
+    /// Returns the first resource, or all of them. Empty if moved-from. These are the names on the nodes, so
+    /// they include a tag that Shards has put before them.
     [[nodiscard]] std::string_view resource() const noexcept;
     [[nodiscard]] std::span<const std::string> resources() const noexcept;
 
     /// Returns true if the lock only reads `resource`, or all its resources: it was acquired with shared(),
-    /// or share() was called.
+    /// or share() was called. Name `resource` as for fencing_token().
     [[nodiscard]] bool is_shared() const noexcept;
     [[nodiscard]] bool is_shared(std::string_view resource) const noexcept;
 
@@ -101,7 +102,9 @@ class BasicLock {
 
     /// Returns the first resource's fencing token, which the guarded resource checks. 0 if fencing is off.
     [[nodiscard]] std::uint64_t fencing_token() const noexcept;
-    /// Returns the fencing token of `resource`. 0 if it is not part of this lock or fencing is off.
+    /// Returns the fencing token of `resource`. 0 if it is not part of this lock or fencing is off, so a
+    /// fence must refuse 0. You may leave out the tag that Shards has put before the name; an exact match
+    /// wins. A permit goes by its own name, such as `gpu/2`.
     [[nodiscard]] std::uint64_t fencing_token(std::string_view resource) const noexcept;
 
     /// Returns true if the lease is held and still valid. Does no I/O and never blocks.
@@ -214,6 +217,7 @@ class BasicLock {
                                                                   std::chrono::milliseconds);
 
     [[nodiscard]] std::stop_token before_limit(std::chrono::milliseconds margin) const;
+    [[nodiscard]] std::optional<std::size_t> index_of(std::string_view resource) const noexcept;
 
     std::shared_ptr<detail::ClientInterface> client_;
     detail::Ref<detail::Lease> lease_;

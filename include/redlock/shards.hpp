@@ -60,8 +60,8 @@ struct ShardsOverTags {
 ///
 /// If the shards are clusters, the shard's own tag is put before each name: `orders/42` is locked as
 /// `{locks-3}orders/42`. Locks, events and the nodes show that name, and the limits of Resources apply to
-/// it. A name that already has a shard's tag, or the tag given to over_tags(), fails with
-/// errc::invalid_argument.
+/// it. Lock::fencing_token() and Lock::is_shared() take either name. A name that already has a shard's tag,
+/// or the tag given to over_tags(), fails with errc::invalid_argument.
 ///
 /// The calls work like those of Redlock. A moved-from Shards fails them with errc::invalid_argument.
 class Shards : public detail::ShardsOverTags<Shards> {

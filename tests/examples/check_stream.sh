@@ -16,13 +16,14 @@ query node1 SET foreign untouched >/dev/null
 # The stream is on a node, as with run.sh --nodes.
 "$1" "$nodes" "${nodes%%,*}" >"$directory/stream.log" 2>&1 || fail 'it did not end well'
 
-diff -u - <(sed -n -E 's/^  ([a-z]+) +token [1-9][0-9]* +/\1 /p' "$directory/stream.log") <<'END' || fail 'other verdicts'
+diff -u - <(sed -n -E 's/^  ([a-z]+) +token [0-9]+ +/\1 /p' "$directory/stream.log") <<'END' || fail 'other verdicts'
 accepted slow: begins
 accepted slow: order packed
 accepted quick: begins
 dropped slow: order shipped
 accepted slow: invoice printed
 accepted quick: order cancelled
+dropped quick: refund paid
 END
 
 # The counters expire after the example's fence_ttl.

@@ -10,7 +10,9 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <fstream>
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <thread>
@@ -21,6 +23,7 @@
 #include "../../examples/fencing/postgres_recipe.hpp"
 #include "support/eventually.hpp"
 #include "support/fence_rule.hpp"
+#include "support/places.hpp"
 #include "support/postgres_server.hpp"
 #include "support/redis_server.hpp"
 
@@ -206,6 +209,33 @@ TEST_F(FencedPostgres, the_recipe_pays_an_order) {
     EXPECT_TRUE(pay_order(locks, session.get()));
     EXPECT_THAT(session.run("SELECT state FROM orders"), ElementsAre("paid"));
     EXPECT_FALSE(admits(session, "orders/42", 1));
+}
+
+TEST_F(FencedPostgres, the_recipe_refuses_a_token_of_0) {
+    PostgresSession session{*server};
+    const auto write = [] { ADD_FAILURE() << "it has written"; };
+    EXPECT_THROW(write_fenced(session.get(), resource, 0, patience, write), std::runtime_error);
+}
+
+// The statement that docs/guide/fencing.md starts with.
+TEST_F(FencedPostgres, the_guides_update_refuses_a_late_token_and_0) {
+    std::ifstream page{project_folder() / "docs/guide/fencing.md"};
+    std::string update;
+    while (std::getline(page, update) && !update.starts_with("UPDATE ")) continue;
+    ASSERT_TRUE(page);
+    PostgresSession session{*server};
+    session.run("CREATE TEMPORARY TABLE orders (id int, state text, fence BIGINT NOT NULL DEFAULT 0)");
+    session.run("INSERT INTO orders (id) VALUES (42)");
+    const auto pays = [&](std::uint64_t token) {
+        session.run("UPDATE orders SET state = 'open'");
+        session.run(update, {std::to_string(token)});
+        return session.run("SELECT state FROM orders").at(0) == "paid";
+    };
+    EXPECT_FALSE(pays(0));
+    EXPECT_TRUE(pays(any_day));
+    EXPECT_TRUE(pays(any_day));
+    EXPECT_FALSE(pays(any_day - 1));
+    EXPECT_FALSE(pays(0));
 }
 
 TEST_F(FencedPostgres, a_stalled_holder_lets_its_successor_in_and_cannot_commit) {

@@ -119,9 +119,18 @@ class ClientInterface {
     /// Releases the lease. It may reset `self`.
     virtual void on_lock_destroyed(Owner& self, const LeasePtr& lease) noexcept = 0;
 
+    // ---- for Shards --------------------------------------------------------------------------------
+
+    /// The "{tag}" that Shards puts before the names on this client; otherwise empty. Set it before any call.
+    [[nodiscard]] std::string_view shard_prefix() const noexcept { return shard_prefix_; }
+    void set_shard_prefix(std::string_view prefix) { shard_prefix_ = prefix; }
+
    protected:
     ClientInterface() = default;
     ~ClientInterface() = default;
+
+   private:
+    std::string shard_prefix_;
 };
 
 /// Checks the options, and creates the ClientImpl of a Redlock.

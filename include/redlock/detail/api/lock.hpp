@@ -65,12 +65,9 @@ bool BasicLock<Transport, Clock>::is_shared() const noexcept {
 
 template <class Transport, class Clock>
 bool BasicLock<Transport, Clock>::is_shared(std::string_view resource) const noexcept {
-    const std::string_view modes = lease_ ? client_->modes(lease_) : "";
-    const auto names = resources();
-    for (std::size_t i = 0; i < modes.size(); ++i) {
-        if (names[i] == resource) return modes[i] == '1';
-    }
-    return false;
+    const std::optional<std::size_t> index = index_of(resource);
+    const std::string_view modes = index ? client_->modes(lease_) : "";
+    return index && !modes.empty() && modes[*index] == '1';
 }
 
 template <class Transport, class Clock>
@@ -91,11 +88,22 @@ std::uint64_t BasicLock<Transport, Clock>::fencing_token() const noexcept {
 
 template <class Transport, class Clock>
 std::uint64_t BasicLock<Transport, Clock>::fencing_token(std::string_view resource) const noexcept {
+    const std::optional<std::size_t> index = index_of(resource);
+    return index ? client_->fencing_token(lease_, *index) : 0;
+}
+
+template <class Transport, class Clock>
+std::optional<std::size_t> BasicLock<Transport, Clock>::index_of(std::string_view resource) const noexcept {
+    if (!lease_) return std::nullopt;
     const auto names = resources();
+    const std::string_view prefix = client_->shard_prefix();
+    std::optional<std::size_t> without_prefix;
     for (std::size_t i = 0; i < names.size(); ++i) {
-        if (names[i] == resource) return client_->fencing_token(lease_, i);
+        const std::string_view name = names[i];
+        if (name == resource) return i;
+        if (name.starts_with(prefix) && name.substr(prefix.size()) == resource) without_prefix = i;
     }
-    return 0;
+    return without_prefix;
 }
 
 template <class Transport, class Clock>

@@ -85,6 +85,7 @@ Shards::Shards(const std::vector<Shard>& shards, const Options& options) {
         if (options.will) own.will = options.will->for_shard(shard.name);
         shards_.push_back(
             {shard.name, seed, std::move(prefix), redlock_type{shard.nodes, own}, &redlock_type::check});
+        shards_.back().locks.client_->set_shard_prefix(shards_.back().prefix);
     }
 }
 
