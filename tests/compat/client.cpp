@@ -56,6 +56,7 @@ void run(auto& locks, redlock::Lock& lock, const std::string& command, const std
     if (command == "readers") std::cout << locks.inspect(argument).value().readers;
     if (command == "try_permit") keep(locks.try_lock(redlock::one_of(argument, 2), 10min));
     if (command == "permit") keep(locks.lock(redlock::one_of(argument, 2), {.ttl = 10min, .wait = 5min}));
+    if (command == "one_of_3") keep(locks.lock(redlock::one_of(argument, 3), {.ttl = 10min, .wait = 5min}));
     if (command == "resource") std::cout << lock.resource();
     if (command == "fenced_read")
         print_command(redlock::fenced_read_command("fence", std::stoull(argument), {"EXISTS", "data"}));

@@ -38,6 +38,7 @@ def only_if(applies):
 
 needs_format_3 = only_if(FORMAT >= 3)  # readers, permits, marks and lists
 needs_format_5 = only_if(FORMAT >= 5)  # writes leading zeros, and head starts in waiters' numbers
+needs_format_6 = only_if(FORMAT >= 6)  # writes and reads the pool size in the number of a waiter for a permit
 
 # These are the rights that each release documents, and those that docs/reference/upgrading.md adds.
 RIGHTS = ("on >secret ~orders/* ~{orders/* &redlock:* +set +get +del +exists +pttl +pexpire +time +eval +evalsha "
@@ -191,7 +192,7 @@ class Fleet(FleetCase):
         for node, other in zip(self.nodes, self.nodes[1:] + self.nodes[:1]):
             before = int(query(node, "GET", COUNTER))
             query(node, "DEL", NAME)
-            # A process of 0.5 whose attempts keep getting in the way only probes, so each attempt needs a new one.
+            # From 0.5 on, a process whose attempts keep getting in the way only probes, so each needs a new one.
             wait_until(lambda: ask(self.old_client(), "try").startswith("contended")
                        and int(query(node, "GET", COUNTER)) > before)
             wait_until(lambda: ask(holder, "extend") == "" and query(node, "GET", NAME) == query(other, "GET", NAME))
@@ -352,15 +353,44 @@ class WaitersNumbers(FleetCase):
         return serial
 
     def test_a_new_holder_yields_a_permit_to_an_old_waiter(self):
-        self.check(self.new_client, self.old_client, "permit")
+        self.assertEqual(self.check(self.new_client, self.old_client, "permit") // 10**8, 5002 if FORMAT >= 6 else 0)
 
-    def test_an_old_holder_reads_past_the_pool_size_of_a_new_waiter(self):
+    def test_an_old_holder_yields_a_permit_to_a_new_waiter(self):
         self.assertEqual(self.check(self.old_client, self.new_client, "permit") // 10**8, 5002)
 
     def test_a_new_holder_yields_to_an_old_waiter(self):
         self.check(self.new_client, self.old_client)
 
     def test_an_old_holder_yields_to_a_new_waiter(self):
+        self.check(self.old_client, self.new_client)
+
+
+@needs_format_6
+class PoolSizes(FleetCase):
+    """The release of a permit skips the waiters whose pool is too small for it. They keep their places."""
+
+    def check(self, starts_holder, starts_waiter):
+        self.start_nodes(1)
+        node = self.nodes[0]
+        for permit in range(2):
+            query(node, "SET", f"{NAME}/{permit}", "somebody")
+        holder = starts_holder(hours_ahead=0)
+        narrow, wide = (starts_waiter("never_polls", hours_ahead=0) for _ in range(2))
+        token = int(ask(holder, "one_of_3"))
+        self.enqueue(narrow, "permit")
+        first = ("EVAL", "return redis.call('ZRANGE', KEYS[1], 0, 0)[1]", "1", QUEUE)
+        member = query(node, *first)
+        self.enqueue(wide, "one_of_3", place=2)
+        narrow.send_signal(signal.SIGSTOP)  # or it would pass a wrong notice on
+        self.assertEqual(ask(holder, "unlock"), "")
+        self.assertEqual(query(node, *first), member)
+        self.assertGreater(int(answer(wide)), token)
+        self.assertEqual(ask(wide, "resource"), f"{NAME}/2")
+
+    def test_a_new_holder_reads_the_sizes_of_old_waiters(self):
+        self.check(self.new_client, self.old_client)
+
+    def test_an_old_holder_reads_the_sizes_of_new_waiters(self):
         self.check(self.old_client, self.new_client)
 
 

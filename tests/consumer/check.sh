@@ -425,7 +425,7 @@ pkg_config)
     programs=(consumer)
     if [[ ${SHARED:-} == ON ]]; then
         # The shared library must also export what later releases added.
-        for name in release_0_3 release_0_4 release_0_5; do
+        for name in release_0_3 release_0_4 release_0_5 release_0_6; do
             "${compile[@]}" "-std=${STANDARDS%%,*}" "${flags[@]}" -c "$here/../compat/$name.cpp" -o "$scratch/$name.o"
             "$CXX" "$scratch/$name.o" "${libraries[@]}" -o "$scratch/$name"
             programs+=("$name")
