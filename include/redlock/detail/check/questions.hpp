@@ -70,6 +70,15 @@ inline constexpr std::string_view late_request =
 /// The consequence of lacking a command for sorted sets.
 inline constexpr std::string_view no_second_reader = "readers cannot share a resource";
 
+/// An ID that no client has. Before Redis 7, the ID 0 matches every client.
+inline constexpr const char* nobodys_id = "9223372036854775807";
+
+/// A write with a syntax error. NX comes first and last, so a server that obeys only one of the conditions
+/// overwrites nothing either.
+[[nodiscard]] inline std::vector<std::string> malformed_write(const std::string& key) {
+    return {"SET", key, "-", "NX", "XX", "NX", "PX", "1"};
+}
+
 /// `unused` is a key that does not exist, and `channel` has no subscribers.
 [[nodiscard]] inline std::vector<RightProbe> right_probes(const std::string& unused,
                                                           const std::string& channel,
@@ -79,7 +88,7 @@ inline constexpr std::string_view no_second_reader = "readers cannot share a res
     constexpr std::string_view no_extension = "it cannot extend locks";
     constexpr std::string_view polling = "waiters poll";
     std::vector<RightProbe> probes{
-        {"set", Severity::error, {"SET", unused, "-", "NX", "XX", "PX", "1"}, no_lock},  // bad syntax
+        {"set", Severity::error, malformed_write(unused), no_lock},
         {"get", Severity::error, {"GET", unused}, "it cannot grant or release locks"},
         {"del", Severity::error, {"DEL", unused}, "it cannot release locks before they expire"},
         {"exists",
@@ -98,7 +107,7 @@ inline constexpr std::string_view no_second_reader = "readers cannot share a res
          {"SCRIPT", "LOAD", std::string{text_of(release_script)}},
          "the first use of each script on a connection sends its text"},
         {"client|id", Severity::warning, {"CLIENT", "ID"}, late_request},
-        {"client|kill", Severity::warning, {"CLIENT", "KILL", "ID", "0"}, late_request},  // ids begin at 1
+        {"client|kill", Severity::warning, {"CLIENT", "KILL", "ID", nobodys_id}, late_request},
     };
     if (!options.client_name.empty()) {
         probes.push_back({"client|setname",
@@ -135,7 +144,7 @@ inline constexpr std::string_view no_second_reader = "readers cannot share a res
 
 /// Probes the rights to a key that may exist: a read, and a write with a syntax error.
 [[nodiscard]] inline std::array<std::vector<std::string>, 2> key_probes(const std::string& key) {
-    return {{{"EXISTS", key}, {"SET", key, "-", "NX", "XX", "PX", "1"}}};
+    return {{{"EXISTS", key}, malformed_write(key)}};
 }
 
 /// Returns the value in the reply to CONFIG GET, such as "appendfsync\nalways\n", or an empty string.
