@@ -116,6 +116,17 @@ namespace detail {
     return is_command(command, {"INCR", "INCRBY", "DECR", "DECRBY", "HINCRBY"});
 }
 
+/// Returns true if the replies to the command's batches add up to its reply.
+[[nodiscard]] inline bool is_summed(const std::vector<std::string>& command) {
+    return is_command(command, {"SADD", "SREM", "HSET", "HDEL", "ZREM", "DEL", "UNLINK"});
+}
+
+/// Returns true if the command can run in batches. Redis has no rollback, so later batches must be unable to
+/// fail once the first has run.
+[[nodiscard]] inline bool is_bulk_write(const std::vector<std::string>& command) {
+    return is_summed(command) || is_command(command, {"RPUSH", "LPUSH", "RPUSHX", "LPUSHX", "HMSET", "MSET"});
+}
+
 // The parts of the script that runs one command. ARGV: the command, the fence, the token.
 
 inline constexpr std::string_view fenced_call = R"(
@@ -169,6 +180,54 @@ return reply
 /// The most values that Lua's unpack() returns: its stack has 8,000 slots, and its arguments take three.
 inline constexpr std::size_t unpack_max = 7'997;
 
+/// Returns the most words with which `command` crashes no server. Redis 5.0.14, 6.0.16 and 6.2.6 leave the
+/// words on Lua's stack, and panic unless five slots remain for the reply, and two for each level of arrays.
+[[nodiscard]] inline std::size_t harmless_length(const std::vector<std::string>& command) {
+    const auto with_levels = [](std::size_t levels) { return 8'000 - 5 - 2 * levels; };
+    if (is_bulk_write(command) ||
+        is_command(command, {"ZADD", "GEOADD", "PFADD", "PFCOUNT", "PFMERGE", "XADD", "XDEL", "XACK",
+                             "MSETNX", "EXISTS", "TOUCH", "BITOP", "MIGRATE", "SINTERSTORE", "SUNIONSTORE",
+                             "SDIFFSTORE", "ZINTERSTORE", "ZUNIONSTORE", "ZDIFFSTORE"})) {
+        return with_levels(0);
+    }
+    if (is_command(command, {"MGET", "HMGET", "SMISMEMBER", "ZMSCORE", "GEOHASH", "BITFIELD", "BITFIELD_RO",
+                             "SORT", "SINTER", "SUNION", "SDIFF", "ZINTER", "ZUNION", "ZDIFF"})) {
+        return with_levels(1);
+    }
+    if (is_command(command, {"GEOPOS"})) return with_levels(2);
+    if (is_command(command, {"XCLAIM"})) return with_levels(3);
+    if (is_command(command, {"XREAD", "XREADGROUP"})) return with_levels(5);
+    return with_levels(16);  // perhaps a module's command
+}
+
+inline constexpr std::string_view too_long_for_server =
+    "TOOLONG this version of Redis could crash on a command of so many words: split it";
+
+/// could_crash() returns true if the server leaves a command's words on the stack. ARGV has over 4,000 words.
+///
+/// Distributions and forks mix the patches of several versions, so this tries it out: a coroutine dies of an
+/// unknown command, and keeps its stack. Only if the 4,000 words are still there does it lack room for 4,000
+/// more. Redis 6.2.0 to 6.2.5 leave the words too, but do not panic. Neither does Redis 7, nor Dragonfly and
+/// Kvrocks, which lack REPL_ALL.
+inline constexpr std::string_view fenced_could_crash = R"(
+local function could_crash()
+  if redis.REDIS_VERSION_NUM or not redis.REPL_ALL then return false end
+  local trial = coroutine.create(function() redis.call('', unpack(ARGV, 1, 4000)) end)
+  coroutine.resume(trial)
+  if pcall(coroutine.resume, trial, unpack(ARGV, 1, 4000)) then return false end
+  return not string.find(tostring(redis.pcall('INFO', 'server')), 'redis_version:6%.2%.[0-5]%s')
+end)";
+
+/// Returns `prologue`. If the command could crash some server, a refusal for those servers comes first.
+[[nodiscard]] inline std::string guarded(std::string_view prologue, const std::vector<std::string>& command) {
+    if (command.size() <= harmless_length(command)) return std::string{prologue};
+    std::string lua{fenced_could_crash};
+    lua.append(" if could_crash() then return redis.error_reply('")
+        .append(too_long_for_server)
+        .append("') end");
+    return lua.append(prologue);
+}
+
 [[nodiscard]] inline std::invalid_argument too_long(const std::vector<std::string>& command,
                                                     std::string_view script_function) {
     return std::invalid_argument{"the command has " + std::to_string(command.size()) +
@@ -176,13 +235,9 @@ inline constexpr std::size_t unpack_max = 7'997;
                                  ": split it, or loop in a script with " + std::string{script_function}};
 }
 
-/// Returns Lua that runs a long command in batches. Redis has no rollback, so this accepts only commands
-/// whose later batches cannot fail once the first has run. Throws std::invalid_argument for all others.
+/// Returns Lua that runs a bulk write in batches.
 [[nodiscard]] inline LuaScript in_batches(const std::vector<std::string>& command) {
-    const bool is_sum = is_command(command, {"SADD", "SREM", "HSET", "HDEL", "ZREM", "DEL", "UNLINK"});
-    if (!is_sum && !is_command(command, {"RPUSH", "LPUSH", "RPUSHX", "LPUSHX", "HMSET", "MSET"})) {
-        throw too_long(command, "fenced_eval()");
-    }
+    const bool is_sum = is_summed(command);
     const std::size_t head = is_command(command, {"MSET", "DEL", "UNLINK"}) ? 1 : 2;
     const std::size_t step = is_command(command, {"MSET", "HSET", "HMSET"}) ? 2 : 1;
     if ((command.size() - head) % step != 0)
@@ -196,6 +251,7 @@ inline constexpr std::size_t unpack_max = 7'997;
 }
 
 [[nodiscard]] inline LuaScript in_one_call(const std::vector<std::string>& command) {
+    if (command.size() > unpack_max) throw too_long(command, "fenced_eval()");
     LuaScript script{std::string{fenced_call}};
     if (is_increment(command)) script.body.append(fenced_read_back);
     if (command.size() > 1) script.keys.push_back(command[1]);
@@ -219,16 +275,18 @@ inline constexpr std::size_t unpack_max = 7'997;
 /// - From a magnitude of 2^53, INCR, INCRBY, DECR, DECRBY and HINCRBY reply with their exact digits as a
 ///   string. Any other command that returns such an integer runs, and then fails with "INEXACT".
 /// - A command of more than 7,997 words throws std::invalid_argument, unless it is one of the bulk writes
-///   listed in docs/internals/fencing.md.
+///   listed in docs/internals/fencing.md. Just below that length, a server older than Redis 6.2.7 may reply
+///   "TOOLONG" and change nothing, because the command could crash it.
 [[nodiscard]] inline std::vector<std::string> fenced_command(std::string_view fence, std::uint64_t token,
                                                              const std::vector<std::string>& command) {
-    LuaScript script =
-        command.size() > detail::unpack_max ? detail::in_batches(command) : detail::in_one_call(command);
+    const bool is_split = command.size() > detail::harmless_length(command) && detail::is_bulk_write(command);
+    LuaScript script = is_split ? detail::in_batches(command) : detail::in_one_call(command);
     script.body.append(detail::fenced_epilogue).append(detail::fenced_return);
     script.arguments = command;
     script.arguments.emplace_back(fence);
     script.arguments.push_back(std::to_string(token));
-    return fenced_eval(fence, token, script);
+    if (is_split) return fenced_eval(fence, token, script);
+    return detail::eval_with(detail::guarded(fence_prologue, command), {fence}, token, script);
 }
 
 /// Returns the side key of a fence, in which readers keep the largest token that wrote. It is in the fence's
@@ -294,7 +352,8 @@ end
 
 /// Like fenced_read_eval(), for a single command that only reads and whose first argument is its key, such as
 /// GET or HGETALL. An integer reply with a magnitude of 2^53 or more fails with "INEXACT". Also throws
-/// std::invalid_argument if the command is empty or has more than 7,997 words.
+/// std::invalid_argument if the command is empty or has more than 7,997 words. "TOOLONG" is as in
+/// fenced_command().
 [[nodiscard]] inline std::vector<std::string> fenced_read_command(std::string_view fence, std::uint64_t token,
                                                                   const std::vector<std::string>& command) {
     if (command.empty()) throw std::invalid_argument{"the command is empty"};
@@ -302,7 +361,8 @@ end
     LuaScript script{"local reply = redis.call(unpack(ARGV, 1, #ARGV))", {}, command};
     script.body.append(detail::fenced_return);
     if (command.size() > 1) script.keys = {command[1]};
-    return fenced_read_eval(fence, token, script);
+    return detail::eval_with(detail::guarded(read_fence_prologue, command), {fence_side_key(fence), fence},
+                             token, script);
 }
 
 }}  // namespace redlock

@@ -99,6 +99,7 @@ namespace redlock { inline namespace v0_7 { namespace detail {
         return Failure{errc::unknown, "INEXACT the script ran, but Lua rounds integer replies from 2^53 on"};
     }
     if (reply->type != REDIS_REPLY_ERROR) return reply;
+    if (node_text == too_long_for_server) return Failure{errc::invalid_argument, std::string{node_text}};
     constexpr std::string_view refusal = "FENCED ";
     if (node_text.starts_with(refusal)) {
         // A reader's token has a leading 0.
@@ -142,6 +143,7 @@ namespace redlock { inline namespace v0_7 { namespace hiredis {
 /// - errc::unknown: the connection failed, or the node returned an error.
 /// - errc::invalid_argument: the command did not run, because
 ///   - it is empty, or too long for fenced_command(); nothing is sent;
+///   - it is so long that it could crash this version of Redis;
 ///   - the token is 0 or above fencing_token_max;
 ///   - `fence` is the key of the data;
 ///   - the connection is non-blocking; or
