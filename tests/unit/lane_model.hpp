@@ -34,10 +34,11 @@ class LaneModel {
     }
 
     /// Adds locks whose renewals are spread evenly over the next period.
-    void take(std::size_t locks) {
+    void take(std::size_t locks) { take(locks, ttl_); }
+    void take(std::size_t locks, Time ttl) {
         for (std::size_t i = 0; i < locks; ++i) {
-            const Time due = now_ + ttl_ / 3 * static_cast<int>(i) / static_cast<int>(locks);
-            clients_[i % clients_.size()].resting.emplace(due, due + 2 * ttl_ / 3);
+            const Time due = now_ + ttl / 3 * static_cast<int>(i) / static_cast<int>(locks);
+            clients_[i % clients_.size()].resting.emplace(due, Lease{due + 2 * ttl / 3, ttl});
         }
     }
 
@@ -72,9 +73,13 @@ class LaneModel {
         }
     }
 
-    [[nodiscard]] std::size_t kept() const {
+    [[nodiscard]] std::size_t kept() const { return kept(ttl_); }
+    [[nodiscard]] std::size_t kept(Time ttl) const {
         std::size_t count = 0;
-        for (const Client& client : clients_) count += client.resting.size() + client.renewing.size();
+        for (const Client& client : clients_) {
+            for (const auto& [due, lease] : client.resting) count += lease.ttl == ttl ? 1 : 0;
+            for (const auto& [ends, ticket] : client.renewing) count += ticket->needs.ttl == ttl ? 1 : 0;
+        }
         return count;
     }
 
@@ -83,6 +88,11 @@ class LaneModel {
 
     /// Of TIME and the watch together.
     static constexpr Time check_interval = std::chrono::milliseconds{500};
+
+    struct Lease {
+        Time ends;
+        Time ttl;
+    };
 
     struct Request {
         TicketPtr ticket;  ///< only for a renewal
@@ -95,7 +105,7 @@ class LaneModel {
         detail::AdmissionWindow window{detail::BacklogShares{Options::defaults().backlog}};
         detail::RoundTrip round_trip;
         detail::Batches batches;
-        std::multimap<Time, Time> resting;  ///< when each lease is due, and when it ends
+        std::multimap<Time, Lease> resting;                              ///< by when they are due
         std::map<std::pair<Time, detail::Ticket*>, TicketPtr> renewing;  ///< by the end of the lease
         std::deque<Request> in_flight;
         std::size_t load = 0;  ///< of `in_flight`
@@ -106,7 +116,7 @@ class LaneModel {
         std::deque<Request> attempts;
     };
 
-    [[nodiscard]] Time patience() const { return std::min<Time>(ttl_ / 10, std::chrono::seconds{1}); }
+    [[nodiscard]] static Time patience(Time ttl) { return std::min<Time>(ttl / 10, std::chrono::seconds{1}); }
 
     [[nodiscard]] static detail::TimePoint point(Time time) { return {time, time}; }
 
@@ -126,8 +136,8 @@ class LaneModel {
             if (attempt.answered <= now_ && client.drops_locks) {
                 ++client.wanted;
             } else if (attempt.answered <= now_) {
-                client.resting.emplace(attempt.sent + ttl_ / 3, attempt.sent + ttl_);
-            } else if (attempt.sent + patience() <= now_) {
+                client.resting.emplace(attempt.sent + ttl_ / 3, Lease{attempt.sent + ttl_, ttl_});
+            } else if (attempt.sent + patience(ttl_) <= now_) {
                 send(client, resources / 2);
                 ++client.wanted;
             } else {
@@ -142,11 +152,11 @@ class LaneModel {
         run_threads(client);
         for (; client.checks_at <= now_; client.checks_at += check_interval) send(client, 1);
         while (!client.resting.empty() && client.resting.begin()->first <= now_) {
-            const Time ends = client.resting.extract(client.resting.begin()).mapped();
+            const auto [ends, ttl] = client.resting.extract(client.resting.begin()).mapped();
             const auto ticket = detail::make_ref<detail::Ticket>(point(ends));
             ticket->rank = ends.count();
             ticket->load = resources;
-            ticket->needs = {ttl_, patience()};
+            ticket->needs = {ttl, patience(ttl)};
             client.renewing[{ends, ticket.get()}] = ticket;
             client.window.wait(ticket);
         }
@@ -173,9 +183,10 @@ class LaneModel {
             client.load -= load;
             client.round_trip.note(point(sent), point(now_), !client.window.may_have_queue());
             if (!ticket || ticket->decided) continue;
-            client.window.adapt(*ticket, latency, /*is_pressed=*/Time{ticket->rank} - sent < ttl_ / 2);
-            const Time was_due = Time{ticket->rank} - 2 * ttl_ / 3;
-            client.resting.emplace(std::max(was_due + ttl_ / 3, sent + ttl_ / 6), sent + ttl_);
+            const Time ttl = ticket->needs.ttl;
+            client.window.adapt(*ticket, latency, /*is_pressed=*/Time{ticket->rank} - sent < ttl / 2);
+            const Time was_due = Time{ticket->rank} - 2 * ttl / 3;
+            client.resting.emplace(std::max(was_due + ttl / 3, sent + ttl / 6), Lease{sent + ttl, ttl});
             end(client, ticket);
         }
     }

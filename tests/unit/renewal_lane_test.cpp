@@ -186,6 +186,35 @@ TEST_F(RenewalLane, R53_steady_blocking_calls_leave_the_renewals_their_part_of_a
     EXPECT_EQ(model.kept(), 300U);
 }
 
+TEST_F(RenewalLane, R53_a_short_lease_costs_no_long_ones_if_the_route_grows) {
+    for (const std::size_t locks : {32U, 56U}) {
+        for (const auto growth : {450ms, 800ms}) {
+            LaneModel model{1, 10s};
+            model.take(locks);
+            model.take(1, ttl);
+            model.pass(4s);
+            for (int i = 0; i < 200; ++i) {
+                model.lengthen_route(LaneModel::Time{growth} / 200);
+                model.pass(40ms);
+            }
+            model.pass(27s);
+            EXPECT_EQ(model.kept(), locks) << growth.count();
+            EXPECT_EQ(model.kept(ttl), 1U) << growth.count();
+        }
+    }
+}
+
+TEST_F(RenewalLane, R53_a_short_lease_costs_no_long_ones_in_an_overload) {
+    LaneModel model{1, 10s};
+    model.take(capacity * 4);
+    model.take(1, ttl);
+    model.pass(4s);
+    model.turn = LaneModel::Time{ttl} / capacity;
+    model.pass(40s);
+    EXPECT_GE(model.kept(), capacity * 10 / 3 * 3 / 4);
+    EXPECT_EQ(model.kept(ttl), 1U);
+}
+
 TEST_F(RenewalLane, R53_jitter_on_a_long_route_is_no_queue) {
     LaneModel model{1, ttl, 100ms};
     model.jitter = 100ms;

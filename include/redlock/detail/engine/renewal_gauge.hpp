@@ -52,35 +52,29 @@ struct Fit {
 /// *overloaded*, until the delay is gone or turns out to be distance. Driver only.
 class RenewalGauge {
    public:
-    /// All renewals share one queue at the nodes, so the shortest lease limits it, for as long as it lasts.
-    void on_sent(const RenewalNeeds& needs, std::int64_t lease_ends, std::int64_t now) noexcept {
-        if (needs.patience > patience_ && patience_ends_ >= now) return;
-        patience_ = needs.patience;
-        patience_ends_ = lease_ends;
-    }
-
-    /// Takes the answer to a renewal that was admitted at `place`.
-    [[nodiscard]] Fit on_answer(const Latency& latency, Place place, const LaneNow& lane) noexcept {
+    /// Takes the answer to a renewal that was admitted at `place`, and judges it by its own `patience`.
+    [[nodiscard]] Fit on_answer(const Latency& latency, Place place, const LaneNow& lane,
+                                std::chrono::nanoseconds patience) noexcept {
         const Place last = lane.last;
         const std::chrono::nanoseconds took = latency.took;
         answer_time_ = std::max(took, answer_time_ * 7 / 8);
         distance_ = std::min(distance_, took);
         const std::chrono::nanoseconds delay = took - std::max(latency.least, distance_) * 5 / 4;
-        const bool is_delayed = delay > patience_ / 8;
+        const bool is_delayed = delay > patience / 8;
 
         if (spell_.is_first_half_of(took)) {
             spell_ = {};
             peak_.reset();  // that half may have passed for a queue
         }
         spell_ = is_delayed ? spell_.with(took, last) : Spell{};
-        const bool is_step = spell_.is_flat() && delay > patience_ / 2;
-        if (!peak_ && latency.has_queued && !is_step && forecast(place, last) * delay > patience_)
+        const bool is_step = spell_.is_flat() && delay > patience / 2;
+        if (!peak_ && latency.has_queued && !is_step && forecast(place, last) * delay > patience)
             peak_ = Peak{};
         if (!is_delayed && !lane.has_waiting) peak_.reset();
 
         // The queue of the client's own calls is as steady as distance, and a wider lane would make them time
         // out.
-        const bool may_be_calls = !lane.leads && took <= patience_;
+        const bool may_be_calls = !lane.leads && took <= patience;
         if (peak_ ? peak_->shows_distance(took, place, last)
                   : is_step && place.number > spell_.began && !may_be_calls) {
             distance_ = took;
@@ -97,7 +91,7 @@ class RenewalGauge {
         };
         // The aim must not be below a step: a route between the two would narrow the lane with each round
         // trip.
-        return {Fit::Cause::queue, width_for(patience_ / 2), width_for(patience_ * 7 / 8)};
+        return {Fit::Cause::queue, width_for(patience / 2), width_for(patience * 7 / 8)};
     }
 
     /// Returns the longest time of the last few renewals.
@@ -147,8 +141,6 @@ class RenewalGauge {
         return 2 * std::clamp(static_cast<double>(last.load) / static_cast<double>(place.load), 1.0, 3.0);
     }
 
-    std::chrono::nanoseconds patience_{0};
-    std::int64_t patience_ends_ = INT64_MIN;  ///< the first reading of the clock, like Ticket::rank
     std::chrono::nanoseconds answer_time_{0};
     std::chrono::nanoseconds distance_{0};  ///< 0 until a longer route is found
     Spell spell_;

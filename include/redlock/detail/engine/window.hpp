@@ -80,8 +80,6 @@ class AdmissionWindow {
             ticket->is_listed = false;
             ticket->has_room = true;
             ticket->place = {++lane.admitted, lane.load};
-            if (ticket->lane == Lane::renewals)
-                gauge_.on_sent(ticket->needs, ticket->rank, now.reading(0).count());
             return ticket;
         }
         return nullptr;
@@ -211,8 +209,8 @@ class AdmissionWindow {
         State& lane = of(Lane::renewals);
         const auto load = static_cast<double>(ticket.load);
         const bool leads = 2 * static_cast<double>(lane.load) >= latency.in_flight * load;
-        const Fit fit =
-            gauge_.on_answer(latency, ticket.place, {{lane.admitted, lane.load}, lane.has_waiting(), leads});
+        const LaneNow state{{lane.admitted, lane.load}, lane.has_waiting(), leads};
+        const Fit fit = gauge_.on_answer(latency, ticket.place, state, ticket.needs.patience);
         const bool is_slow = latency.is_slow || fit.cause == Fit::Cause::calls;
         if (fit.cause == Fit::Cause::queue) {
             const double least = std::clamp(static_cast<double>(of(Lane::calls).load), 1.0, lane.usual_width);
