@@ -253,7 +253,7 @@ function(redlock_group group)
 endfunction()
 
 # These build what the parts "suites" and "main" of tests/run.sh run.
-redlock_group(redlock_gate sim_tests unsanitized_tests memory_tests metrics_tests command will_holder compat_gate)
+redlock_group(redlock_gate sim_tests unsanitized_tests memory_tests metrics_tests command will_holder guest compat_gate)
 redlock_group(redlock_main integration_tests tls_tests async_tests asio_tests testing_tests metrics_tests unsanitized_tests)
 
 file(GLOB model CONFIGURE_DEPENDS "model/run.sh")
