@@ -109,6 +109,28 @@ class Exit(Case):
         self.world.faults.cut(self.world.host, milliseconds=400)
         self.assert_exit_frees(client)
 
+    def exit_before_cut_ends(self, kind):
+        """The kernel goes on sending after the exit, but only until the first reply arrives."""
+        client = self.world.client()
+        self.assert_usable(client, "first", kind)
+        names = self.NAMES[:5]
+        for name in names:
+            client.must("lock", name, kind)
+        time.sleep(1.1)  # the client asks for the nodes' time once a second
+        self.world.faults.cut(self.world.host, milliseconds=150)
+        client.exit()
+        for name in names:
+            self.assert_free(name, "permit" if kind == "permit" else "writer")
+
+    def test_writers_before_cut_ends(self):
+        self.exit_before_cut_ends("writer")
+
+    def test_readers_before_cut_ends(self):
+        self.exit_before_cut_ends("reader")
+
+    def test_permits_before_cut_ends(self):
+        self.exit_before_cut_ends("permit")
+
     def test_redlock_run_after_reset(self):
         run = self.world.command("run", "job", "-c", "echo token $REDLOCK_FENCING_TOKEN; read -r line || true")
         token = run.wait_for("token")

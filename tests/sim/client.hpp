@@ -47,6 +47,9 @@ class SimClient final {
           async_{locker_, Random{plan_.seed, 400 + index}} {}
     SimClient(const SimClient&) = delete;
     SimClient& operator=(const SimClient&) = delete;
+    ~SimClient() {
+        if (auto* const events = engine_.context().events()) events->close(std::chrono::minutes{1});
+    }
 
     // ---- its work ----------------------------------------------------------------------------------
 
@@ -416,6 +419,8 @@ class SimClient final {
 
     Task<bool> use_adopted(HandedOver handed, Random& random) {
         const LockOptions how{.ttl = draw_ttl(random)};
+        if constexpr (requires { transport().releases(); })
+            transport().releases().on_adopting(handed.token.str());
         const SimLeasePtr lease = co_await adopt(std::move(handed), how.ttl);
         if (!lease || is_over_) co_return false;
         co_return co_await hold_on(lease, how, random);

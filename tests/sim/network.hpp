@@ -159,8 +159,13 @@ class Network {
         return false;
     }
 
-    /// This network checks no connection properties, so it never reports a violation.
-    [[nodiscard]] static std::optional<std::pair<Property, std::string>> breach() { return std::nullopt; }
+    void report(Property property, std::string what) {
+        if (!breach_) breach_.emplace(property, std::move(what));
+    }
+    /// Returns the first violation that a transport has reported.
+    [[nodiscard]] const std::optional<std::pair<Property, std::string>>& breach() const noexcept {
+        return breach_;
+    }
 
     /// Asks the connection on which the waiter last wrote to this node.
     [[nodiscard]] std::optional<Excuse> excuse_for(const std::string& waiter, std::size_t node) const {
@@ -467,6 +472,7 @@ class Network {
     std::vector<Ghost> ghosts_;
     std::vector<Echo> echoes_;
     std::vector<std::string_view> words_;
+    std::optional<std::pair<Property, std::string>> breach_;
 };
 
 }  // namespace redlock::sim

@@ -16,6 +16,7 @@
 
 #include "redlock/detail/protocol/command.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
+#include "redlock/observer.hpp"
 #include "redlock/options.hpp"
 #include "sim/clock.hpp"
 #include "sim/random.hpp"
@@ -345,10 +346,12 @@ struct Plan {
     [[nodiscard]] bool has_moving_members() const noexcept { return family == Family::moving; }
     [[nodiscard]] bool has_readers() const noexcept { return family == Family::readers; }
 
-    /// The clients' values of fence_ttl differ.
+    /// The clients' values of fence_ttl differ. In half of the drawn schedules, the clients have a log.
     [[nodiscard]] Options options_of(std::uint32_t client) const {
         Options own = options;
         own.fence_ttl *= 1 + client % 3;
+        if (hooks == nullptr && Random{seed, 8500}.one_in(2))
+            own.observer = log_to([](Level, std::string_view) {}, Level::warning);
         return own;
     }
 

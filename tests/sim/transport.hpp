@@ -17,6 +17,7 @@
 #include "redlock/detail/nodes/transport.hpp"
 #include "sim/network.hpp"
 #include "sim/port.hpp"
+#include "sim/release_watch.hpp"
 #include "sim/subscriptions.hpp"
 
 namespace redlock::sim {
@@ -68,6 +69,8 @@ class SimTransport : public detail::TransportBase {
     detail::Sent send(std::size_t node, std::string_view request) override {
         NodePort& port = ports_[node];
         if (port.stage != Stage::up) return connect(node);
+        if (!releases_.allows(node, request))
+            network_.report(Property::no_orphans, port.name + " gets an extension after the release");
         port.out.append(request);
         return detail::Sent::accepted;
     }
@@ -157,6 +160,8 @@ class SimTransport : public detail::TransportBase {
 
     /// This transport always reads.
     void set_driven(bool /*is_driven*/) const noexcept {}
+
+    [[nodiscard]] ReleaseWatch& releases() noexcept { return releases_; }
 
     /// Every token generated so far.
     [[nodiscard]] const std::vector<std::string>& tokens() const noexcept { return tokens_; }
@@ -263,6 +268,7 @@ class SimTransport : public detail::TransportBase {
     mutable std::vector<std::string> tokens_;
     std::vector<NodePort> ports_;
     Subscriptions subscriptions_;
+    ReleaseWatch releases_;
     std::vector<detail::Reply> elements_;
     std::vector<std::string> texts_;
     unsigned pause_after_sends_ = 0;

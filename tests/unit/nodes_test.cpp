@@ -75,6 +75,35 @@ TEST(Scripts, R23_destructors_send_the_text_ten_times_a_second_and_after_NOSCRIP
     EXPECT_EQ(form_of_release(), "EVAL");
 }
 
+// If the process exits while the link is down, the first reply resets the connection.
+TEST(Scripts, R23_no_request_of_our_own_goes_before_the_text_of_a_destructor) {
+    for (const Resources& wanted : {Resources{"a", "b"}, Resources{shared("name")}}) {
+        World world{1};
+        auto locks = connected_to(world);
+        std::size_t times_asked = 0;
+        {
+            const auto lock = locks.try_lock(wanted, 1h).value();
+            world.clock.advance(1min);
+            world.forget_handed();
+            times_asked = world[0]->times_asked;
+        }
+        EXPECT_EQ(world[0]->times_asked, times_asked);
+        EXPECT_EQ(world.handed().at(0).request[0], "EVAL");
+    }
+}
+
+TEST(Scripts, R23_a_destructor_sends_no_text_behind_an_overdue_request) {
+    World world{3};
+    auto locks = connected_to(world);
+    world.hang(0);
+    {
+        const auto lock = locks.try_lock({"a", "b"}, 1h).value();
+        world.clock.advance(1s);
+    }
+    EXPECT_EQ(world.handed_to(0, "release").back().request[0], "EVALSHA");
+    EXPECT_EQ(world.handed_to(1, "release").back().request[0], "EVAL");
+}
+
 TEST(Scripts, R23_a_node_that_forbids_EVAL_gets_no_text_from_a_destructor) {
     World world{1};
     world[0]->info.allows_eval = false;

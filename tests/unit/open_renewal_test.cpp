@@ -48,6 +48,16 @@ struct OpenRenewal : testing::Test {
         client.pass(4500ms);
     }
 
+    // Their requests are lost, and so is the record of what they were sent.
+    void reconnect_hung_nodes() {
+        world.forget_handed();
+        for (const std::size_t node : {1U, 2U}) {
+            world.cut(node);
+            world.resume(node);
+        }
+        client.pass(100ms);
+    }
+
     [[nodiscard]] Nanoseconds remaining() const { return lease->remaining(world.clock.point()); }
 
     std::shared_ptr<Recorder> recorder = std::make_shared<Recorder>();
@@ -203,6 +213,60 @@ TEST_F(OpenRenewal, R76_ends_with_the_lease) {
     EXPECT_TRUE(world.handed("extend").empty());
     EXPECT_EQ(world.count_holding("name"), 0U);
     EXPECT_TRUE(client.is_settled());
+}
+
+// With at_least, the key outlives the release, so an extension behind it would find the key.
+TEST_F(OpenRenewal, R13_is_not_repeated_on_a_new_connection_after_the_unlock) {
+    lease->keep_until = lease->acquired_at + 8s;
+    let_renewal_become_late();
+    const auto unlock = client.start_unlock(lease);
+    client.pass(10ms);
+    reconnect_hung_nodes();
+    EXPECT_TRUE(world.handed("extend").empty());
+    client.pass(4s);
+    EXPECT_EQ(world.count_holding("name"), 0U);
+}
+
+// The adopter may have shortened or released the lock by then.
+TEST_F(OpenRenewal, R13_is_not_repeated_on_a_new_connection_after_a_detach) {
+    let_renewal_become_late();
+    const auto detach = client.start_detach(lease);
+    client.pass(10ms);
+    ASSERT_TRUE(detach->task.take());
+    reconnect_hung_nodes();
+    EXPECT_TRUE(world.handed("extend").empty());
+}
+
+TEST_F(OpenRenewal, R13_is_not_resent_as_text_after_the_unlock) {
+    lease->keep_until = lease->acquired_at + 8s;
+    let_renewal_become_late();
+    const auto unlock = client.start_unlock(lease);
+    client.pass(10ms);
+    world.forget_handed();
+    for (const std::size_t node : {1U, 2U}) {
+        world[node]->redis.forget_scripts();
+        world.resume(node);
+    }
+    client.pass(4s);
+    EXPECT_TRUE(world.handed("extend").empty());
+    EXPECT_EQ(world.count_holding("name"), 0U);
+}
+
+TEST_F(OpenRenewal, R76_is_asked_again_although_the_observer_watches_the_quarantine) {
+    Options quarantined = options();
+    quarantined.restart_quarantine = 10s;
+    World forgetful{3};
+    HandDriven other{forgetful, quarantined};
+    other.pass(11s);
+    const auto held = other.lock("name", {.ttl = 10s});
+    held->renewal = {10s, held->acquired_at + 1h};
+    other.keep(held);
+    for (const std::size_t node : {1U, 2U}) forgetful.hang(node);
+    other.pass(4500ms);
+    forgetful.cut(1);
+    forgetful.resume(1);
+    other.pass(6s);
+    EXPECT_GT(held->remaining(forgetful.clock.point()), 0ns);
 }
 
 TEST_F(OpenRenewal, R76_a_late_confirmation_leads_to_the_restore) {

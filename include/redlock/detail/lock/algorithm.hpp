@@ -187,7 +187,7 @@ class Algorithm {
             co_return false;
         }
         if (reporter_) reporter_->on_handed_over(*lease, began);
-        lease->grant->is_unwanted = true;  // queued requests must not create keys any more
+        lease->grant->is_unwanted = true;  // queued requests must not create or prolong keys any more
         co_return true;
     }
 

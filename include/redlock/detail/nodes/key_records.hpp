@@ -56,7 +56,7 @@ class KeyRecords : public Counted {
 
     // ---- any thread --------------------------------------------------------------------------------
 
-    /// A release or a hand-over sets this. After that, no request may create the keys.
+    /// A release or a hand-over sets this. After that, no request may create or prolong the keys.
     std::atomic<bool> is_unwanted{false};
 
     // ---- driver only -------------------------------------------------------------------------------

@@ -346,10 +346,11 @@ class Node {
         Sent sent = confirm_master(traits);
         if (sent == Sent::accepted) {
             // TIME goes in the same write, so it costs no round trip, and is answered before the vote.
-            if (options().ask_nodes && !traits.goes_alone && clock_watch.is_due(round->started))
-                send_own(time_command());
-            if (forms_.needs_load_first(round->command)) send_own(load_command(*round->command.script()));
-            by_text = forms_.needs_text(*round);
+            const bool may_ask_time = options().ask_nodes && !traits.goes_alone && !round->may_go_unread;
+            if (may_ask_time && clock_watch.is_due(round->started)) send_own(time_command());
+            by_text = forms_.needs_text(*round, may_refresh_script(*round));
+            if (forms_.needs_load_first(round->command) && !by_text)
+                send_own(load_command(*round->command.script()));
             sent = forms_.write(round->command, by_text,
                                 [this](std::string_view bytes) { return transport().send(index_, bytes); });
         }
@@ -362,6 +363,13 @@ class Node {
         NativeRelease& native = forms_.native_release;
         if (native.begin_trial(round->command)) send_own(native.replacement_of(round->command));
         owner_.on_sent(index_, *round);
+    }
+
+    /// If the process exits while the link is down, the kernel sends what is left only until a reply arrives.
+    /// So a release must not have a long text between it and the reply to an earlier request (R23).
+    [[nodiscard]] bool may_refresh_script(const Round& round) const noexcept {
+        return round.may_go_unread &&
+               (in_flight.empty() || in_flight.front().age(round.started) < round_time());
     }
 
     [[nodiscard]] bool checks_role(const Round& round) const noexcept {
@@ -378,13 +386,13 @@ class Node {
     }
 
     /// Resends a script as text, because the node did not run it by its SHA. Returns false if that fails, or
-    /// is too late: the script would create keys that were released since, or extend after the verdict.
+    /// is too late: the script would set keys that were released since, or extend after the verdict.
     bool resend_with_text(const RoundPtr& round) {
         const Script* const script = round->command.script();
         if (!std::exchange(round->ballots[index_].knows_script, false) || script == nullptr) return false;
         const CommandTraits& traits = round->traits();
         const bool is_too_late =
-            traits.makes_keys ? round->is_unwanted() : !traits.may_run_late && round->decided;
+            round->is_unwanted() || (!traits.makes_keys && !traits.may_run_late && round->decided);
         if (is_too_late) {
             if (forms_.needs_load()) send_own(load_command(*script));
             return false;

@@ -53,6 +53,7 @@ class NodeReporter final : public Counted {
     [[nodiscard]] bool check_ttl(const Round& round) const noexcept {
         const std::chrono::milliseconds quarantine = quarantine_of(context_.options());
         if (is_durable_ || quarantine.count() == 0 || round.key_lifetime.count() == 0) return false;
+        if (!round.patience) return false;  // it is reopened, and was checked when it was first sent
         // The command's own ttl may include the drift.
         const std::chrono::milliseconds ttl = round.patience->ttl;
         if (ttl <= quarantine) return false;

@@ -31,12 +31,12 @@ class RequestForms {
 
     /// If the login could not load the scripts, the first use of each script sends its text. If we waited for
     /// NOSCRIPT and resent the script, later requests would overtake it.
-    [[nodiscard]] bool needs_text(const Round& round) noexcept {
+    [[nodiscard]] bool needs_text(const Round& round, bool may_refresh) noexcept {
         const Command& command = round.command;
         if (command.script() == nullptr || native_release.replaces(command)) return false;
         if (scripts_ == Scripts::by_text) return true;
         const bool is_first = !loads_scripts_ && add(sent_, *command.script());
-        return (round.may_go_unread && needs_refresh(round)) || is_first;
+        return (may_refresh && needs_refresh(round)) || is_first;
     }
 
     /// The login loads only the scripts of exclusive locks. Returns true if this one must be loaded first.

@@ -244,8 +244,9 @@ struct Round : Suspended, RoundTiming {
 
     [[nodiscard]] const CommandTraits& traits() const noexcept { return traits_of(command.kind()); }
 
-    /// Returns true if the round would create keys that were already released or handed over.
+    /// Returns true if the round would create or prolong keys that were already released or handed over.
     [[nodiscard]] bool is_unwanted() const noexcept {
+        if (command.kind() == Command::Kind::extend) return keys && keys->is_unwanted;
         return traits().makes_keys && (!keys || keys->is_unwanted);
     }
 
