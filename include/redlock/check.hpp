@@ -37,7 +37,7 @@ struct Finding {
         memory_nearly_full,   ///< the node will soon refuse locks
         writes_refused,       ///< the node currently refuses writes
         writes_unknown,       ///< testing writes needs a resource name
-        not_durable,          ///< a restart may forget locks, and restart_quarantine is off
+        not_durable,          ///< a restart may forget locks, or the append-only file may be incomplete
         durability_unknown,   ///< the user may not read the persistence settings
         replicated,           ///< a failover to its replica may forget locks
         quarantined,          ///< the node may have forgotten locks and cannot vote on acquisitions yet
@@ -48,7 +48,7 @@ struct Finding {
         slow,                 ///< the node is too slow for node_timeout
         node_count,           ///< there is only one node, or an even number
         tls_failed,           ///< TLS failed, or only one side uses it
-        failover,             ///< nodes are sentinel or cluster URIs; restart_quarantine must be long enough
+        failover,             ///< a failover behind a sentinel or cluster URI may give two holders
         certificate_expires,  ///< the node's certificate, or ours, expires within 14 days
         tls_files_unusable,   ///< the TLS files have changed and cannot be loaded
         other_list,           ///< a client with another list of nodes takes locks

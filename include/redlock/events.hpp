@@ -190,7 +190,7 @@ struct OtherListEvent : NodeEvent {
 /// set. Since 0.5.
 struct UnsafeNodeEvent : NodeEvent {
     bool may_evict = false;   ///< it evicts keys when its memory is full
-    bool may_forget = false;  ///< it has no append-only file, and Options::restart_quarantine is off
+    bool may_forget = false;  ///< it may lack a complete append-only file, and restart_quarantine is off
 };
 
 /// A node's fault has begun, changed or ended. Unlike on_node_down(), it ignores a node that is only slow,

@@ -23,7 +23,8 @@ namespace redlock { inline namespace v0_7 {
 /// - `owner` is "host:pid". In a forked child, call this function again.
 /// - The `observer` writes warnings and errors to standard error, with their level.
 ///
-/// It sets no quarantine, so the nodes need `appendfsync always`.
+/// It sets no quarantine, so the nodes must be durable. docs/operate/nodes.md has the steps that keep their
+/// data.
 [[nodiscard]] Options production_options();
 
 /// The arguments for a Redlock's constructor. Since 0.6.

@@ -25,6 +25,7 @@ said '^warning not_durable: all 3 nodes: appendonly is no'
 [[ $(grep -c -e '^warning' -e '^  set:' "$directory/out") -eq 2 ]] || fail "it repeats itself: $(cat "$directory/out")"
 expect 1 '"fit":false' check --json orders/42
 everywhere config set appendonly yes appendfsync always
+await 'check does not pass' "$redlock" check >/dev/null
 verdict 0 'OK: 3 of 3 nodes can vote'
 said 'nothing found'
 verdict 2 'CRITICAL: 0 of 3 nodes can vote, but a lock needs 2; quarantined: .+' --quarantine 1h

@@ -117,7 +117,7 @@ TEST(Check, Finds_that_a_node_may_forget_or_evict_locks) {
     EXPECT_EQ(evicts.severity, Severity::error);
     EXPECT_EQ(evicts.endpoint, cluster[2].uri());
     EXPECT_EQ(evicts.what, "maxmemory is 100.00M, maxmemory-policy allkeys-lru");
-    EXPECT_EQ(evicts.remedy, "maxmemory-policy noeviction");
+    EXPECT_THAT(evicts.remedy, HasSubstr("maxmemory-policy noeviction"));
 
     Options options = patient();
     options.restart_quarantine = 1h;

@@ -17,6 +17,7 @@
 #include "integration/documented_rule.hpp"
 #include "integration/growth_parts.hpp"
 #include "integration/kinds.hpp"
+#include "redlock/detail/protocol/products.hpp"
 #include "support/redis_cluster.hpp"
 
 namespace redlock::test {
@@ -294,8 +295,11 @@ TEST(RealCluster, check_computes_the_margin_of_the_quarantine) {
                 testing::AllOf(HasSubstr("a ttl of up to 11500 ms"), HasSubstr("only one shard")));
     cluster[0].query({"CONFIG", "SET", "min-replicas-to-write", "1"});
     cluster[0].query({"CONFIG", "SET", "min-replicas-max-lag", "25"});
-    EXPECT_THAT(to_string(locks.check().value()), testing::AllOf(HasSubstr("a ttl of up to 5000 ms"),
-                                                                 testing::Not(HasSubstr("only one shard"))));
+    const std::string report = to_string(locks.check().value());
+    const bool is_obeyed =
+        !redlock::detail::scripts_ignore_min_replicas(cluster[0].query({"INFO", "server"}).text);
+    EXPECT_THAT(report, HasSubstr(is_obeyed ? "a ttl of up to 5000 ms" : "a ttl of up to 11500 ms"));
+    EXPECT_EQ(report.find("only one shard") == std::string::npos, is_obeyed) << report;
 }
 
 TEST(RealCluster, needs_the_documented_rights_on_seeds_and_master) {

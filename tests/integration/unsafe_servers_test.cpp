@@ -49,6 +49,15 @@ TEST(UnsafeServers, each_node_gets_one_warning) {
             AllOf(HasSubstr(cluster[1].uri()), HasSubstr("appendonly yes"), HasSubstr("noeviction"))));
 }
 
+TEST(UnsafeServers, the_log_names_the_first_step_the_page_and_another_server_for_a_cache) {
+    RedisServer server;
+    let_evict(server);
+    EXPECT_THAT(risks_logged({server.uri()}),
+                ElementsAre(AllOf(HasSubstr("fix: another server"),
+                                  HasSubstr("fix: back up its data, then CONFIG SET"),
+                                  HasSubstr("docs/operate/nodes.md"))));
+}
+
 TEST(UnsafeServers, a_later_login_warns_only_of_a_new_risk) {
     RedisServer server;
     const auto lines = risks_logged({server.uri()}, patient(), [&](Redlock& locks) {
@@ -155,7 +164,7 @@ TEST(UnsafeServers, Kvrocks_is_not_too_old_and_has_its_own_setting_for_syncs) {
 TEST(UnsafeServers, Dragonfly_has_no_file_and_evicts_as_a_cache) {
     EXPECT_THAT(all_said_about({{"server", "redis_version:7.4.0\r\ndragonfly_version:df-v1.40.0\r\n"},
                                 {"memory", "maxmemory:1000\r\nmaxmemory_policy:eviction\r\n"}}),
-                AllOf(HasSubstr("Dragonfly df-v1.40.0"), HasSubstr("set: --cache_mode=false"),
+                AllOf(HasSubstr("Dragonfly df-v1.40.0"), HasSubstr("otherwise --cache_mode=false"),
                       HasSubstr("warning not_durable"), HasSubstr("a restart forgets"),
                       HasSubstr("clock_offset"), Not(HasSubstr("quarantine"))));
 }
@@ -165,7 +174,7 @@ TEST(UnsafeServers, Garnet_needs_its_transaction_mode) {
     EXPECT_THAT(
         all_said_about({{"server", server}}),
         AllOf(HasSubstr("Garnet 2.1.4"), HasSubstr("warning atomicity_unknown"), HasSubstr("--storage-tier"),
-              HasSubstr("warning not_durable"), HasSubstr("(set --aof")));
+              HasSubstr("warning not_durable"), HasSubstr("restart it with --aof")));
     EXPECT_THAT(all_said_about({{"server", server}, {"persistence", "TailAddress:64\r\n"}}),
                 AllOf(HasSubstr("note durability_unknown"), Not(HasSubstr("twice"))));
 }

@@ -293,6 +293,105 @@ TEST_F(Findings, The_text_gives_a_remedy_once_for_all_nodes) {
     EXPECT_EQ(report().findings.size(), 3U);
 }
 
+TEST_F(Findings, The_remedy_for_persistence_names_the_first_step_the_page_and_the_cost) {
+    nodes[0].persistence = "aof_enabled:0\r\n";
+    const std::string remedy = only().remedy;
+    EXPECT_THAT(remedy, testing::StartsWith("back up its data, then CONFIG SET"));
+    for (const char* words : {"docs/operate/nodes.md", "slows every client", "restart_quarantine"})
+        EXPECT_THAT(remedy, HasSubstr(words));
+    nodes[0].persistence = "loading:0\r\n";
+    EXPECT_EQ(only().code, Code::durability_unknown);
+    EXPECT_THAT(only().remedy, HasSubstr(remedy));
+}
+
+TEST_F(Findings, Each_sign_of_an_unfinished_rewrite_is_enough) {
+    for (const std::string sign :
+         {"aof_rewrite_in_progress:1", "aof_rewrite_scheduled:1", "aof_last_bgrewrite_status:err"}) {
+        options.restart_quarantine.reset();
+        nodes[0].persistence = "aof_enabled:0\r\n" + sign + "\r\n";
+        EXPECT_EQ(only().what, "appendonly is no");
+        nodes[0].persistence = "aof_enabled:1\r\n" + sign + "\r\naof_base_size:88\r\n";
+        EXPECT_EQ(only().code, Code::not_durable);
+        EXPECT_EQ(only().severity, Severity::warning);
+        EXPECT_THAT(only().what, HasSubstr(sign));
+
+        options.restart_quarantine = 10s;
+        EXPECT_TRUE(report().findings.empty()) << "a quarantine excuses a routine rewrite";
+        nodes[0].persistence = "aof_enabled:1\r\n" + sign + "\r\naof_base_size:0\r\n";
+        EXPECT_EQ(only().code, Code::not_durable);
+    }
+}
+
+TEST_F(Findings, A_cache_is_offered_another_server_first) {
+    nodes[0].memory = "maxmemory:1000\r\nmaxmemory_policy:allkeys-lru\r\n";
+    EXPECT_THAT(only().remedy, testing::StartsWith("another server"));
+    EXPECT_THAT(only().remedy, HasSubstr("noeviction, which fails every client's writes"));
+    nodes[0].memory = "used_memory:1\r\n";
+    EXPECT_THAT(only().remedy, HasSubstr("another server"));
+}
+
+TEST_F(Findings, A_remedy_that_affects_other_clients_says_so) {
+    const auto for_refusal = [&](const std::string& fault, detail::Cause cause = detail::Cause::other) {
+        nodes[0] = {"memory://a", false, Vote::refused, fault, cause};
+        return only().remedy;
+    };
+    EXPECT_THAT(for_refusal("DENIED protected mode"), HasSubstr("other clients then need it too"));
+    EXPECT_THAT(for_refusal("BUSY with a script"), HasSubstr("SHUTDOWN NOSAVE loses"));
+    EXPECT_THAT(for_refusal("READONLY replica"), HasSubstr("only if its master is gone"));
+    EXPECT_THAT(for_refusal("MOVED 3999 127.0.0.1:6381"), testing::Not(HasSubstr("cluster-enabled")));
+    EXPECT_THAT(for_refusal(std::string{detail::tls_fault::wants_certificate}, detail::Cause::tls),
+                HasSubstr("lets in anyone"));
+}
+
+TEST_F(Findings, Sentinel_nodes_get_a_warning_if_their_scripts_ignore_min_replicas) {
+    nodes[0].endpoint = "redis+sentinel://a/main";
+    options.restart_quarantine = 20s;
+    const auto is_fit_with = [&](const std::string& version) {
+        nodes[0].server = "redis_version:" + version + "\r\n";
+        return report().is_fit();
+    };
+    for (const char* fine : {"6.0.17", "6.0.20", "6.2.7", "6.2.10", "7.0.0", "10.0.0", "6.2", "unstable", ""})
+        EXPECT_TRUE(is_fit_with(fine)) << fine;
+    EXPECT_TRUE(is_fit_with("4.0.0\r\nkvrocks_version:2.14.0"));
+    for (const char* old : {"5.0.14", "6.0.0", "6.0.9", "6.0.16", "6.1.242", "6.2.0", "6.2.6"})
+        EXPECT_FALSE(is_fit_with(old)) << old;
+    const Finding finding = report().findings.back();
+    EXPECT_EQ(finding.code, Code::failover);
+    EXPECT_EQ(finding.severity, Severity::warning);
+    EXPECT_EQ(finding.node, 0U);
+    EXPECT_THAT(finding.what, HasSubstr("min-replicas-to-write before 6.0.17 and 6.2.7"));
+    nodes[0].endpoint = "redis://a";
+    EXPECT_TRUE(report().is_fit()) << "a plain server does not fail over";
+}
+
+TEST_F(Findings, An_old_cluster_gets_a_warning_if_it_has_or_needs_min_replicas) {
+    const std::string one_shard =
+        "a 10.0.0.1:6379@16379 myself,master - 0 0 1 connected 0-16383\n"
+        "b 10.0.0.2:6379@16379 slave a 0 0 1 connected\n";
+    const std::string two_shards =
+        "a 10.0.0.1:6379@16379 myself,master - 0 0 1 connected 0-99\n"
+        "b 10.0.0.2:6379@16379 master - 0 0 2 connected 100-16383\n";
+    nodes[0].endpoint = "redis+cluster://a/t";
+    nodes[0].replica_lag = 25s;
+    options.restart_quarantine = 35s;
+    const auto said = [&](const std::string& version, const std::string& members, bool has_setting) {
+        nodes[0].server = "redis_version:" + version + "\r\n";
+        nodes[0].cluster_nodes = members;
+        nodes[0].replication = has_setting ? "min_slaves_good_slaves:1\r\n" : "";
+        return to_string(report());
+    };
+    const auto names_versions = HasSubstr("6.0.17 and 6.2.7");
+    const auto trusts_setting =
+        testing::AllOf(HasSubstr("min-replicas-max-lag"), testing::Not(HasSubstr("only one shard")));
+    EXPECT_THAT(said("6.2.6", one_shard, false), names_versions);
+    EXPECT_THAT(said("6.2.6", one_shard, true), testing::AllOf(names_versions, HasSubstr("only one shard")));
+    EXPECT_THAT(said("6.2.6", one_shard, true), testing::Not(HasSubstr("min-replicas-max-lag")));
+    EXPECT_THAT(said("6.2.6", two_shards, true), names_versions);
+    EXPECT_THAT(said("6.2.6", two_shards, false), testing::Not(names_versions));
+    EXPECT_THAT(said("6.2.7", one_shard, true), testing::AllOf(trusts_setting, testing::Not(names_versions)));
+    EXPECT_THAT(said("6.2.7", one_shard, false), HasSubstr("fails every client's writes"));
+}
+
 TEST(CheckTexts, begin_with_each_kind_of_the_worst_findings) {
     CheckReport report;
     report.nodes.resize(3);

@@ -19,6 +19,7 @@
 #include "redlock/detail/nodes/eligibility.hpp"
 #include "redlock/detail/protocol/cluster_nodes.hpp"
 #include "redlock/detail/protocol/info.hpp"
+#include "redlock/detail/protocol/products.hpp"
 #include "redlock/options.hpp"
 
 namespace redlock { inline namespace v0_7 { namespace detail {
@@ -36,9 +37,14 @@ struct QuarantineMargin {
     }
 };
 
-/// Returns true if the master stops writing without its replicas (min-replicas-to-write).
-[[nodiscard]] inline bool needs_replicas(const NodeFacts& facts) noexcept {
+/// Returns true if min-replicas-to-write is set.
+[[nodiscard]] inline bool has_min_replicas(const NodeFacts& facts) noexcept {
     return !info_field(facts.replication, "min_slaves_good_slaves").empty();
+}
+
+/// Returns true if the master stops granting and renewing locks without its replicas.
+[[nodiscard]] inline bool needs_replicas(const NodeFacts& facts) noexcept {
+    return has_min_replicas(facts) && !scripts_ignore_min_replicas(facts.server);
 }
 
 /// A master that is cut off pings the others after half of cluster-node-timeout, and stops a whole timeout
@@ -94,14 +100,31 @@ inline void examine_margin(const std::vector<NodeFacts>& all, const Options& opt
     findings.push_back(std::move(finding));
 }
 
-/// A master stops if it cannot reach a majority of the masters. That never happens to the only master.
-inline void examine_only_master(const NodeFacts& facts, std::size_t index, std::vector<Finding>& findings) {
-    const bool has_others = members_of(facts.cluster_nodes).size() > 1;
-    if (count_shards(facts.cluster_nodes) != 1 || !has_others || needs_replicas(facts)) return;
-    findings.push_back(
-        {Severity::warning, Finding::Code::failover, index, facts.endpoint, "the cluster has only one shard",
-         "if its master is cut off and replaced, it never stops granting locks, so no quarantine covers that",
-         "three shards; or min-replicas-to-write 1, with two replicas (docs/operate/clusters.md)"});
+/// Reports a master that never stops if it is cut off. In a cluster, a master stops if it cannot reach a
+/// majority of the masters. The only master, or one behind sentinels, needs min-replicas-to-write instead.
+inline void examine_partitions(const NodeFacts& facts, std::size_t index, std::vector<Finding>& findings) {
+    const auto warn = [&](std::string what, std::string remedy) {
+        findings.push_back({Severity::warning, Finding::Code::failover, index, facts.endpoint,
+                            std::move(what),
+                            "if its master is cut off and replaced, it may never stop granting locks, so no "
+                            "quarantine covers that",
+                            std::move(remedy)});
+    };
+    const bool is_only_master =
+        count_shards(facts.cluster_nodes) == 1 && members_of(facts.cluster_nodes).size() > 1;
+    if (is_only_master && !needs_replicas(facts)) {
+        warn("the cluster has only one shard",
+             "three shards; or two replicas and then min-replicas-to-write 1, which fails every client's "
+             "writes while no replica keeps up (docs/operate/clusters.md)");
+    }
+    const bool relies_on_setting = !facts.is_cluster() || is_only_master || has_min_replicas(facts);
+    if (facts.has_seeds() && relies_on_setting && scripts_ignore_min_replicas(facts.server)) {
+        warn(joined({"it is Redis ", info_field(facts.server, "redis_version"),
+                     ", and scripts ignore min-replicas-to-write before 6.0.17 and 6.2.7"}),
+             joined({"back up its data, then upgrade the master and its replicas to Redis 6.0.17, 6.2.7 or "
+                     "later (",
+                     facts.is_cluster() ? "docs/operate/clusters.md" : "docs/operate/sentinel.md", ")"}));
+    }
 }
 
 }}}  // namespace redlock::detail

@@ -58,6 +58,7 @@ class NodeExamination {
         examine_quarantine(is_quorum_lost);
         examine_server();
         examine_memory();
+        examine_rewrite();
         examine_persistence();
         examine_replication();
         examine_rights();
@@ -173,14 +174,15 @@ class NodeExamination {
         const std::string version{info_field(facts_.server, "redis_version")};
         // Other products only imitate that version: Kvrocks says 4.0.0.
         const std::uint64_t number = product_.kind == Kind::redis ? version_number(version) : 0;
+        const std::string upgrade = "back up its data, then upgrade the server (docs/operate/nodes.md)";
         if (number != 0 && number < 5'00) {
             found(Severity::error, Code::too_old, joined({"it is Redis ", version}),
                   "the library needs Redis 5 or later; in older versions a script may not write after "
                   "reading the time",
-                  "upgrade the server");
+                  upgrade);
         } else if (number != 0 && number < 6'02) {
             found(Severity::note, Code::too_old, joined({"it is Redis ", version}),
-                  "it has no channel ACLs, and no longer gets security fixes", "upgrade the server");
+                  "it has no channel ACLs, and no longer gets security fixes", upgrade);
         }
         if (!is_misnamed && !examine_slot()) examine_writes();
     }
@@ -245,21 +247,22 @@ class NodeExamination {
                          "INFO does not say whether it has a storage tier",
                          "without one it drops old keys when its memory is full, and may grant a held lock "
                          "to a second client",
-                         joined({"make sure that it has ", product_.against_eviction}));
+                         joined({"make sure that it has ", product_.against_eviction,
+                                 "; back up its data before you restart it"}));
         }
         if (!has_limit && policy.empty()) {
             return found(
                 Severity::warning, Code::eviction_unknown, "INFO has neither maxmemory nor maxmemory_policy",
                 "managed services evict keys by default, and may then grant a held lock to a second client",
-                "make sure in the service's console that the eviction policy is noeviction "
-                "(docs/operate/managed.md)");
+                "make sure in the service's console that the eviction policy is noeviction; if it is a "
+                "cache, use another server for the locks (docs/operate/managed.md)");
         }
         if (may_evict(info)) {
             return found(
                 Severity::error, Code::evicts,
                 joined({"maxmemory is ", limit, ", maxmemory-policy ", policy}),
                 "when its memory is full it evicts keys, and may grant a held lock to a second client",
-                std::string{product_.against_eviction});
+                eviction_remedy(product_.against_eviction));
         }
         const bool is_known = read_number(info_field(info, "used_memory"), used);
         if (has_limit && is_known && used >= most / 10 * 9) {
@@ -270,6 +273,18 @@ class NodeExamination {
     }
 
     [[nodiscard]] bool has_quarantine() const noexcept { return quarantine_of(options_).count() > 0; }
+
+    /// A quarantine protects the locks, but not the other data. So it excuses a rewrite only if the server
+    /// has had a file before.
+    void examine_rewrite() {
+        const std::string_view sign = unfinished_rewrite(facts_.persistence);
+        if (sign.empty() || (has_quarantine() && info_field(facts_.persistence, "aof_base_size") != "0"))
+            return;
+        found(Severity::warning, Code::not_durable,
+              joined({"its append-only file may be incomplete until a rewrite has succeeded (", sign, ")"}),
+              "if appendonly has just been turned on, a restart loses its locks and its other data",
+              std::string{rewrite_remedy});
+    }
 
     void examine_persistence() {
         if (has_quarantine()) return;
@@ -288,14 +303,15 @@ class NodeExamination {
         const std::string_view fsync = config_value(facts_.fsync);
         if (config_value(facts_.fsync_pause) == "yes") {
             warn("no-appendfsync-on-rewrite is yes, so it syncs nothing during a snapshot or a rewrite",
-                 "no-appendfsync-on-rewrite no; or Options::restart_quarantine, at least the longest ttl");
+                 "no-appendfsync-on-rewrite no, which slows every client's writes at those times; or "
+                 "Options::restart_quarantine, at least the longest ttl");
         }
         if (!fsync.empty() && fsync != "always") return warn(joined({"appendfsync is ", fsync}), remedy);
         if (shows_aof && !fsync.empty()) return;
         found(Severity::note, Code::durability_unknown,
               shows_aof ? "CONFIG GET appendfsync is not permitted"
                         : "INFO does not say whether it syncs each write",
-              why, joined({"make sure that it has ", remedy}));
+              why, joined({"nothing if it syncs each write; otherwise ", remedy}));
     }
 
     void examine_replication() {
@@ -306,8 +322,9 @@ class NodeExamination {
             found(Severity::warning, Code::replicated,
                   joined({"it has ", replicas, replicas == 1 ? " replica" : " replicas"}),
                   "a promoted replica may lack the newest locks and grant them to other clients",
-                  "no automatic failover; or redis+sentinel:// and Options::restart_quarantine "
-                  "(docs/operate/sentinel.md)");
+                  "if it fails over by itself, redis+sentinel:// and Options::restart_quarantine "
+                  "(docs/operate/sentinel.md), or another server for the locks; otherwise wait for the "
+                  "longest ttl before you promote a replica");
         }
     }
 
@@ -358,14 +375,17 @@ class NodeExamination {
             found(Severity::warning, Code::atomicity_unknown,
                   "Garnet does not say whether its scripts are atomic",
                   "by default they are not, so a release or an extension may hit the next holder's lock",
-                  "make sure that it has --lua-transaction-mode (docs/reference/support.md)");
+                  "make sure that it has --lua-transaction-mode; back up its data before you restart it "
+                  "(docs/reference/support.md)");
         }
         if (facts_.refuses_undeclared_keys) {
             found(options_.notify ? Severity::warning : Severity::note, Code::undeclared_keys,
                   "its scripts may use only the keys that they declare",
                   "a release notifies nobody, so waiters poll, and are not served in order",
-                  product_.kind == Kind::kvrocks ? "lua-strict-key-accessing no"
-                                                 : "--default_lua_flags=allow-undeclared-keys, on Dragonfly");
+                  product_.kind == Kind::kvrocks
+                      ? "lua-strict-key-accessing no, which applies to every client's scripts"
+                      : "--default_lua_flags=allow-undeclared-keys, on Dragonfly, which makes every client's "
+                        "scripts lock the whole server");
         }
         if (facts_.has_time_in_scripts) return;
         found(options_.fencing ? Severity::error : Severity::note, Code::missing_rights,

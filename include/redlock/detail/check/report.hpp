@@ -69,8 +69,9 @@ inline void examine_node_count(std::size_t count, std::vector<Finding>& findings
 /// is dangerous if any node shows that it allows two holders.
 inline void examine_lists(const std::vector<NodeFacts>& all, std::vector<Finding>& findings) {
     constexpr std::string_view remedy =
-        "one list for all clients; until then, run only the servers that are in both "
-        "(docs/operate/changes.md); an unrelated application needs its own Options::meta_prefix";
+        "one list for all clients; until then, stop the clients with the wrong list, or the servers that are "
+        "not in both lists and hold only locks (docs/operate/changes.md); an unrelated application needs its "
+        "own Options::meta_prefix";
     std::vector<std::uint64_t> reported;
     for (const Severity severity : {Severity::error, Severity::warning}) {
         for (const NodeFacts& facts : all) {
@@ -95,8 +96,9 @@ inline void warn_against_starting(std::vector<Finding>& findings) {
     if (findings.empty() || findings.front().code != Finding::Code::other_list) return;
     for (Finding& finding : findings) {
         if (finding.code == Finding::Code::unreachable)
-            finding.remedy.insert(
-                0, "if it is not in both lists, leave it off while other_list shows; otherwise ");
+            finding.remedy.insert(0,
+                                  "if it is not in both lists, leave it off while other_list shows, or first "
+                                  "stop the clients with the wrong list; otherwise ");
     }
 }
 
@@ -194,7 +196,7 @@ inline void examine_own_tls(const std::vector<NodeFacts>& all, const Options& op
             node.quarantine = std::chrono::ceil<std::chrono::milliseconds>(facts.quarantine->left);
         report.nodes.push_back(std::move(node));
         NodeExamination{all, i, probes, options, report.findings}.run(true_offset, is_quorum_lost(all));
-        examine_only_master(facts, i, report.findings);
+        examine_partitions(facts, i, report.findings);
         examine_certificate(facts.certificate, now, i, facts.endpoint, report.findings);
     }
     warn_against_starting(report.findings);

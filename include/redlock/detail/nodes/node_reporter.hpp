@@ -20,6 +20,7 @@
 #include "redlock/detail/nodes/node_health.hpp"
 #include "redlock/detail/nodes/node_lists.hpp"
 #include "redlock/detail/nodes/node_owner.hpp"
+#include "redlock/detail/nodes/remedies.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/protocol/command.hpp"
@@ -181,20 +182,22 @@ class NodeReporter final : public Counted {
     void report_risks(const NodeInfo& info) {
         const bool evicts = info.may_evict && !std::exchange(may_evict_, true);
         const bool forgets = info.may_forget && !std::exchange(may_forget_, true);
-        if (!evicts && !forgets) return;
+        const bool rewrites = info.is_rewriting && !std::exchange(is_rewriting_, true);
+        if (!evicts && !forgets && !rewrites) return;
         queue_.post(&Observer::on_node_unsafe, [&](UnsafeNodeEvent& event) {
             describe_node(event, {});
-            if (evicts) {
-                event.detail = joined(
-                    {"it evicts keys when its memory is full (set ", info.product.against_eviction, ")"});
-            }
-            if (forgets) {
-                event.detail += joined({evicts ? ", and " : "",
-                                        "it has no append-only file, so a restart forgets its locks (set ",
-                                        info.product.against_forgetting, ")"});
-            }
+            const auto add = [&event](std::string_view risk, std::string_view remedy) {
+                event.detail += joined({event.detail.empty() ? "" : ", and ", risk, " (fix: ", remedy, ")"});
+            };
+            if (evicts)
+                add("it evicts keys when its memory is full", eviction_remedy(info.product.against_eviction));
+            if (forgets)
+                add("it has no append-only file, so a restart forgets its locks",
+                    info.product.against_forgetting);
+            if (rewrites)
+                add("its append-only file may be incomplete until a rewrite has succeeded", rewrite_remedy);
             event.may_evict = evicts;
-            event.may_forget = forgets;
+            event.may_forget = forgets || rewrites;
         });
     }
 
@@ -234,6 +237,7 @@ class NodeReporter final : public Counted {
     std::optional<std::uint64_t> quarantine_;  ///< see Eligibility::quarantines()
     bool may_evict_ = false;
     bool may_forget_ = false;
+    bool is_rewriting_ = false;
 };
 
 }}}  // namespace redlock::detail

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Picks the remedy for a node's fault, for the log and for check().
+// Picks the remedy for a node's fault, for the log and for check(). The server may have other data and other
+// clients, so a remedy that changes it says what that costs them.
 #pragma once
 
 #include <array>
@@ -30,10 +31,21 @@ template <std::size_t Count>
 }
 
 inline constexpr std::string_view loading_remedy = "wait until the server has loaded its data";
-inline constexpr std::string_view busy_remedy = "find the long-running script; SCRIPT KILL ends it";
+inline constexpr std::string_view busy_remedy =
+    "wait for the running script; SCRIPT KILL fails its client's call, and SHUTDOWN NOSAVE loses unsaved "
+    "data";
+inline constexpr std::string_view rewrite_remedy =
+    "do not restart it before then; if the rewrite fails, read the server's log; see docs/operate/nodes.md";
 inline constexpr std::string_view silent_end_remedy =
     "check that it is running, and read its log; if it requires TLS: rediss:// in the URI (or "
     "rediss+sentinel://, rediss+cluster://), and Options::tls";
+
+/// `setting` turns eviction off.
+[[nodiscard]] inline std::string eviction_remedy(std::string_view setting) {
+    return joined(
+        {"another server for the locks if this one is a cache; otherwise ", setting,
+         ", which fails every client's writes while its memory is full; see docs/operate/nodes.md"});
+}
 
 /// Returns the server setting to correct if the master's address in `fault` does not work.
 [[nodiscard]] inline std::string_view address_remedy(std::string_view fault) noexcept {
@@ -41,21 +53,20 @@ inline constexpr std::string_view silent_end_remedy =
         Remedy{
             address_origin::no_hostname,
             "cluster-announce-hostname on the master, because cluster-preferred-endpoint-type is hostname"},
-        Remedy{
-            address_origin::ip,
-            "cluster-announce-ip and cluster-announce-port: an address at which clients reach the master; or "
-            "another cluster-preferred-endpoint-type"},
+        Remedy{address_origin::ip,
+               "cluster-announce-ip and cluster-announce-port: an address at which all clients and members "
+               "reach the master; or another cluster-preferred-endpoint-type, which all clients then get"},
         Remedy{address_origin::hostname,
-               "cluster-announce-hostname: a name that leads clients to the master; or another "
-               "cluster-preferred-endpoint-type"},
+               "cluster-announce-hostname: a name that leads all clients to the master; or another "
+               "cluster-preferred-endpoint-type, which all clients then get"},
         Remedy{address_origin::seed_host,
                "let the seed's host lead to the master on its port (cluster-announce-port), as "
-               "cluster-preferred-endpoint-type unknown-endpoint needs; or another type"},
+               "cluster-preferred-endpoint-type unknown-endpoint needs; or another type, which all clients "
+               "then get"},
     };
-    return remedy_for(
-        fault, remedies,
-        "sentinel monitor and replica-announce-ip: an address at which clients reach the master; "
-        "after its restart, give the sentinels 10 s");
+    return remedy_for(fault, remedies,
+                      "sentinel monitor and replica-announce-ip: an address at which all clients and servers "
+                      "reach the master; after its restart, give the sentinels 10 s");
 }
 
 /// For a master whose address comes from a sentinel, not from the URI.
@@ -63,12 +74,12 @@ inline constexpr std::string_view silent_end_remedy =
                                                            std::string_view otherwise) noexcept {
     constexpr std::array remedies{
         Remedy{tls_fault::plain_server,
-               "the sentinels name a port without TLS: tls-replication yes for servers and sentinels, and "
-               "the master's tls-port in sentinel monitor"},
+               "the sentinels name a port without TLS: redis+sentinel:// in the URI; or move all their "
+               "clients and servers to TLS, with tls-replication yes (docs/operate/sentinel.md)"},
         Remedy{tls_fault::other_name,
                "a certificate for the address that the sentinels name, or for their host in the URI; or have "
-               "them name a host "
-               "(resolve-hostnames, announce-hostnames), or set TlsOptions::server_name"},
+               "them name a host to all clients (resolve-hostnames, announce-hostnames), or set "
+               "TlsOptions::server_name"},
     };
     return remedy_for(fault, remedies, otherwise);
 }
@@ -77,8 +88,10 @@ inline constexpr std::string_view silent_end_remedy =
 [[nodiscard]] inline std::string_view tls_remedy_of_member(std::string_view fault,
                                                            std::string_view otherwise) noexcept {
     constexpr std::array remedies{
-        Remedy{tls_fault::plain_server,
-               "the cluster names a port without TLS: tls-cluster yes on all its servers"},
+        Remedy{
+            tls_fault::plain_server,
+            "the cluster names a port without TLS: redis+cluster:// in the URI; or move all its clients and "
+            "servers to TLS, with tls-cluster yes, which takes the cluster down until all servers have it"},
         Remedy{tls_fault::other_name,
                "a certificate for the address that the cluster names, or for the seed's host in the URI; or "
                "cluster-announce-hostname, or "
@@ -98,7 +111,8 @@ inline constexpr std::string_view silent_end_remedy =
         Remedy{tls_fault::not_yet_valid,
                "correct the wall clock of this machine; or a new certificate for the server"},
         Remedy{tls_fault::wants_certificate,
-               "TlsOptions::cert_file and key_file; or tls-auth-clients no on the server"},
+               "TlsOptions::cert_file and key_file; or tls-auth-clients no on the server, which then lets in "
+               "anyone without a certificate"},
         Remedy{tls_fault::refuses_certificate,
                "TlsOptions::cert_file and key_file: a valid certificate signed by a CA in the server's "
                "tls-ca-cert-file"},
@@ -137,9 +151,10 @@ inline constexpr std::string_view silent_end_remedy =
         Remedy{"sent AUTH", no_password},
         Remedy{"'auth'", "remove sentinel_user from the URI: these sentinels have no users"},
         Remedy{"protected mode",
-               "set a password on the sentinels and sentinel_password in the URI, or protected-mode no "
-               "behind a firewall"},
-        Remedy{"max number of clients", "raise maxclients on the sentinels, or close connections"},
+               "set a password on the sentinels and sentinel_password in the URI, but all their other "
+               "clients then need it too; or protected-mode no, if a firewall keeps strangers out"},
+        Remedy{"max number of clients",
+               "raise maxclients on the sentinels, or look for a client that leaks connections"},
         Remedy{
             "NOPERM",
             "ACL SETUSER <user> +auth +sentinel|get-master-addr-by-name +sentinel|master, on the sentinels"},
@@ -153,16 +168,19 @@ inline constexpr std::string_view silent_end_remedy =
         Remedy{
             "WRONGPASS",
             "correct the user and the password in the URI, or what Options::credentials returns; or create "
-            "the user on this server: replicas do not get it, nor does a restart keep it without ACL SAVE"},
+            "the user on this server: replicas do not get it, nor does a restart keep it unless you save it "
+            "(docs/operate/access.md)"},
         Remedy{"invalid password", "correct the password in the URI, or what Options::credentials returns"},
         Remedy{"protected mode",
-               "set a password on the server and in the URI, or protected-mode no behind a firewall"},
+               "set a password on the server and in the URI, but all its other clients then need it too; or "
+               "protected-mode no, if a firewall keeps strangers out"},
         Remedy{"'auth'", "leave the user out of the URI: the server has no users (before Redis 6)"},
         Remedy{"AUTH", "leave the user or the password out of the URI if the server has none"},
         Remedy{"DB index", "a database in the URI that exists (see the server's databases setting)"},
         Remedy{"select", "ACL SETUSER <user> +select, or no database in the URI"},
         Remedy{"SELECT", "no database in the URI: the server has none"},
-        Remedy{"max number of clients", "raise maxclients on the server, or close connections"},
+        Remedy{"max number of clients",
+               "raise maxclients on the server, or look for a client that leaks connections"},
         Remedy{"NOPERM", "give the user the rights that docs/operate/access.md lists"},
         Remedy{"LOADING", loading_remedy},
         Remedy{"BUSY", busy_remedy},
@@ -185,8 +203,8 @@ inline constexpr std::string_view silent_end_remedy =
     constexpr std::string_view mark_rights =
         "ACL SETUSER <user> ~{<tag>}* +eval +info +time +get +set, on all servers of the cluster";
     constexpr std::string_view not_as_seeds =
-        "a seed accepts this login, so give the master the same user and password; or its address "
-        "(cluster-announce-ip, cluster-announce-hostname) leads to another server";
+        "a seed accepts this login, so create the same user on the master (docs/operate/access.md); or its "
+        "address (cluster-announce-ip, cluster-announce-hostname) leads to another server";
     constexpr std::array master_remedies{
         Remedy{"'cluster", "ACL SETUSER <user> +cluster|nodes, on all servers of the cluster"},
         Remedy{"NOPERM", mark_rights},
@@ -195,7 +213,7 @@ inline constexpr std::string_view silent_end_remedy =
         Remedy{"ACL failure in script", mark_rights},
         Remedy{no_time_in_scripts, "restart_quarantine = 0, or another service (docs/operate/managed.md)"},
         Remedy{"The user executing the script", mark_rights},
-        Remedy{"FOREIGN", "rename that key, or set another Options::meta_prefix in all clients"},
+        Remedy{"FOREIGN", "set another Options::meta_prefix in all clients"},
     };
     const std::string_view otherwise = login_remedy(fault, false);
     return is_from_seeds ? remedy_for(fault, seed_remedies, otherwise)
@@ -203,15 +221,16 @@ inline constexpr std::string_view silent_end_remedy =
 }
 
 inline constexpr std::string_view replica_remedy =
-    "put its master in the URI, or use redis+sentinel:// if sentinels manage it; promote it only after it "
-    "has been a replica for the longest ttl";
+    "put its master in the URI, or use redis+sentinel:// if sentinels manage it; promote it only if its "
+    "master is gone for good, and after it has been a replica for the longest ttl";
 inline constexpr std::string_view sentinel_remedy =
     "use redis+sentinel:// with all sentinels and the master's name, or the host and port of a server";
 inline constexpr std::string_view cluster_mode_remedy =
     "use redis+cluster://HOSTS/TAG, with another cluster for each node (docs/operate/clusters.md); or "
-    "cluster-enabled no";
+    "another server that is in no cluster";
 inline constexpr std::string_view slot_moving_remedy =
-    "move slots in only one cluster at a time; redis-cli --cluster fix ends a move that is stuck";
+    "wait, and move slots in only one cluster at a time; if the move is stuck and all masters are up, "
+    "redis-cli --cluster fix ends it";
 
 /// For a node that accepts the login, but answers a request with this error.
 [[nodiscard]] inline std::string_view request_remedy(std::string_view error, std::string_view endpoint) {
@@ -224,7 +243,9 @@ inline constexpr std::string_view slot_moving_remedy =
         Remedy{"LOADING ", loading_remedy},
         Remedy{"OOM ", full_memory_remedy},
         Remedy{"MISCONF ", "free space on its disk, or correct the permissions of its directory"},
-        Remedy{"NOREPLICAS ", "start its replicas, or lower min-replicas-to-write"},
+        Remedy{
+            "NOREPLICAS ",
+            "start its replicas; a lower min-replicas-to-write lets a failover lose more writes and locks"},
         Remedy{"BUSY ", busy_remedy},
         Remedy{"NOPERM ", rights_remedy},
         Remedy{"ACL failure in script", rights_remedy},
@@ -294,8 +315,8 @@ inline constexpr std::string_view slot_moving_remedy =
     if (is_cluster) return "wait for the failover, or start the master";
     return endpoint.starts_with("unix:")
                ? "start the server, or correct the URI or the server's unixsocket and unixsocketperm"
-               : "start the server, or correct the URI, the server's bind and protected-mode, or the "
-                 "firewall";
+               : "start the server, or correct the URI or the firewall; a wider bind needs a password first "
+                 "(docs/operate/nodes.md)";
 }
 
 }}}  // namespace redlock::detail

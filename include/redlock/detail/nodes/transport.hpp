@@ -62,8 +62,9 @@ struct NodeInfo {
     /// See UnsafeNodeEvent. The login asks only if there is an observer.
     bool may_evict = false;
     bool may_forget = false;
-    bool is_durable = false;  ///< it is a plain server that shows an append-only file
+    bool is_durable = false;  ///< it is a plain server that shows a complete append-only file
     bool allows_eval = true;
+    bool is_rewriting = false;  ///< like may_forget, but it has a file, which may be incomplete
 };
 
 /// The result of send() or connect().

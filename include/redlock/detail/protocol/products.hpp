@@ -6,6 +6,8 @@
 #include <cstdint>
 #include <string_view>
 
+#include "redlock/detail/base/fields.hpp"
+#include "redlock/detail/base/format.hpp"
 #include "redlock/detail/protocol/info.hpp"
 
 namespace redlock { inline namespace v0_7 { namespace detail {
@@ -16,10 +18,12 @@ struct Product {
     Kind kind = Kind::redis;
     std::string_view name = "Redis";
     std::string_view version_field = "redis_version";
-    std::string_view against_eviction = "maxmemory-policy noeviction";
+    std::string_view against_eviction = "maxmemory-policy noeviction";  ///< only the setting
     /// Dragonfly and Kvrocks have no run_id, so they would never leave a quarantine.
     std::string_view against_forgetting =
-        "appendonly yes and appendfsync always; or Options::restart_quarantine, at least the longest ttl";
+        "back up its data, then CONFIG SET appendonly yes and the other steps of docs/operate/nodes.md; "
+        "editing redis.conf first erases the data, and appendfsync always slows every client's writes; or "
+        "leave the server as it is, and set Options::restart_quarantine to the longest ttl";
 };
 
 /// Reads INFO server. Each product also reports a redis_version, so an unknown one counts as Redis.
@@ -28,11 +32,13 @@ struct Product {
     constexpr std::array others{
         Product{Kind::valkey, "Valkey", "valkey_version"},
         Product{Kind::dragonfly, "Dragonfly", "dragonfly_version", "--cache_mode=false",
-                "a delay before each restart, at least the longest ttl"},
+                "another server for the locks; or keep it off for the longest ttl at each restart"},
         Product{Kind::garnet, "Garnet", "garnet_version", "--storage-tier",
-                "--aof, --aof-commit-wait and --recover; or Options::restart_quarantine, at least the "
-                "longest ttl"},
-        Product{Kind::kvrocks, "Kvrocks", "kvrocks_version", "", "rocksdb.write_options.sync yes"}};
+                "back up its data, then restart it with --aof, --aof-commit-wait and --recover, which slows "
+                "every client's writes; or leave the server as it is, and set Options::restart_quarantine to "
+                "the longest ttl"},
+        Product{Kind::kvrocks, "Kvrocks", "kvrocks_version", "",
+                "rocksdb.write_options.sync yes, which slows every client's writes"}};
     for (const Product& product : others) {
         if (!info_field(server, product.version_field).empty()) return product;
     }
@@ -53,11 +59,38 @@ struct Product {
     return enabled.empty() ? product.kind == Product::Kind::dragonfly : enabled == "0";
 }
 
-/// Reads INFO persistence. A service may hide the field, so this is not the opposite of the function above.
+/// Reads INFO persistence. Returns the line that shows a pending or failed rewrite of the append-only file,
+/// or nothing. The first rewrite creates the file, and a restart before its end loses the data. A later
+/// rewrite is harmless, but looks the same as the first one after appendonly was turned off and on.
+[[nodiscard]] inline std::string_view unfinished_rewrite(std::string_view persistence) noexcept {
+    if (info_field(persistence, "aof_enabled") != "1") return {};
+    for (const std::string_view line :
+         {"aof_last_bgrewrite_status:err", "aof_rewrite_scheduled:1", "aof_rewrite_in_progress:1"}) {
+        std::string_view value = line;
+        const std::string_view name = take_field(value, ':');
+        if (info_field(persistence, name) == value) return line;
+    }
+    return {};
+}
+
+/// Reads INFO persistence. A service may hide the fields, so false does not mean that the file is missing.
 [[nodiscard]] inline bool shows_append_only_file(const Product& product,
                                                  std::string_view persistence) noexcept {
     if (product.kind == Product::Kind::garnet) return !persistence.empty();
-    return info_field(persistence, "aof_enabled") == "1";
+    return info_field(persistence, "aof_enabled") == "1" && unfinished_rewrite(persistence).empty();
+}
+
+/// Reads INFO server. Returns true if scripts go on writing although min-replicas-to-write is not met.
+[[nodiscard]] inline bool scripts_ignore_min_replicas(std::string_view server) noexcept {
+    if (product_of(server).kind != Product::Kind::redis) return false;
+    std::string_view version = info_field(server, "redis_version");
+    std::array<std::uint64_t, 3> numbers{};
+    for (std::uint64_t& number : numbers) {
+        if (!read_number(take_field(version, '.'), number)) return false;
+    }
+    const auto [first, second, patch] = numbers;
+    if (first != 6) return first < 6;
+    return second == 0 ? patch < 17 : second == 1 || (second == 2 && patch < 7);
 }
 
 }}}  // namespace redlock::detail
