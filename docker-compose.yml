@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Five independent Redis masters for trying the library out: no replication, no cluster. They listen on
 # 127.0.0.1 only, on the ports 6379 to 6383. Each fsyncs every write, so that a restart forgets no lock, and
-# refuses writes rather than evict one.
+# refuses writes rather than evict one. These options erase the data of an existing container, so follow
+# docs/operate/nodes.md there.
 #
 #   docker compose up --detach --wait
 #   REDIS_IMAGE=valkey/valkey:8 docker compose up --detach --wait
