@@ -6,6 +6,7 @@
 #include <array>
 #include <cstddef>
 #include <initializer_list>
+#include <string>
 #include <string_view>
 
 #include "redlock/detail/base/loops.hpp"
@@ -50,14 +51,29 @@ namespace redlock { inline namespace v0_7 { namespace detail {
     return false;
 }
 
+/// Returns true if the error's first word is in capitals, as a code is.
+[[nodiscard]] inline bool begins_with_code(std::string_view error) noexcept {
+    return all_of(error.substr(0, error.find(' ')), [](char c) { return c >= 'A' && c <= 'Z'; });
+}
+
+/// Before Redis 7, an error that ends a script comes behind the script's name and line, and under the code
+/// ERR. Returns the error itself, with its own code first.
+[[nodiscard]] inline std::string without_script_frame(std::string_view error) {
+    if (!error.starts_with("ERR Error running script (call to ")) return std::string{error};
+    constexpr std::string_view line = "@user_script:";
+    do {
+        const std::size_t end = error.find(": ", line.size());
+        if (end == std::string_view::npos) break;
+        error.remove_prefix(end + 2);
+    } while (error.starts_with(line));
+    if (error.starts_with('-')) error.remove_prefix(1);
+    return std::string{begins_with_code(error) ? "" : "ERR "}.append(error);
+}
+
 /// Returns true for an error that means "not allowed" or "unknown", and so will recur. Other codes (BUSY,
 /// LOADING, MASTERDOWN) describe a temporary state. An error without a code, as from a proxy, will recur too.
 [[nodiscard]] inline bool is_lasting_refusal(std::string_view text) noexcept {
-    if (begins_with_any(text, {"NOPERM", "ERR"})) return true;
-    for (const char character : text.substr(0, text.find(' '))) {
-        if (character < 'A' || character > 'Z') return true;
-    }
-    return false;
+    return begins_with_any(text, {"NOPERM", "ERR"}) || !begins_with_code(text);
 }
 
 /// Returns true if an error is about permissions, or about what the server or a proxy supports. Other errors

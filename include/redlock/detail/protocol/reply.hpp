@@ -276,9 +276,10 @@ using Ballots = PerNode<Ballot>;
     return read_number_reply(traits, reply);
 }
 
-/// Like the overload above, but removes the secrets of the request and the login from an error text.
-[[nodiscard]] inline Ballot read_reply(const Command& command, const Reply& reply) {
-    if (reply.kind != Reply::Kind::error) return read_reply(command.kind(), reply);
+/// Removes the secrets of the request and the login from the error's text.
+[[nodiscard]] inline Ballot read_error_reply(const Command& command, Reply reply) {
+    const std::string error = without_script_frame(reply.text);
+    reply.text = error;
     if (command.kind() == Command::Kind::release && is_about_type(reply.text)) return {Vote::denied, {}, {}};
     if (is_unknown_script(reply)) return {Vote::refused, "NOSCRIPT it does not know the script", {}};
     auto secrets = command.secrets();
@@ -286,6 +287,12 @@ using Ballots = PerNode<Ballot>;
     Ballot answer{Vote::refused, scrubbed(reply.text, secrets), {}};
     if (is_forbidden_in_scripts(reply.text)) answer.text += no_time_in_scripts;
     return answer;
+}
+
+/// Like the overload above, but an error's text has no secrets, and begins with its code on every server.
+[[nodiscard]] inline Ballot read_reply(const Command& command, const Reply& reply) {
+    return reply.kind == Reply::Kind::error ? read_error_reply(command, reply)
+                                            : read_reply(command.kind(), reply);
 }
 
 }}}  // namespace redlock::detail
