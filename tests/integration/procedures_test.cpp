@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <memory>
@@ -23,8 +24,8 @@ class Procedure : public testing::Test {
 
     void start(std::size_t count, const List& list, const ServerOptions& options = {.tcp = true}) {
         servers = std::make_unique<Cluster>(count, options);
-        first = load.start(connect(list));
-        second = load.start(connect(list));
+        first = start_client(list);
+        second = start_client(list);
         ASSERT_TRUE(load.goes_on());
     }
     void TearDown() override {
@@ -46,27 +47,44 @@ class Procedure : public testing::Test {
         return Redlock{uris, options};
     }
 
+    [[nodiscard]] Workload::Client start_client(const List& list) {
+        const auto locks = std::make_shared<Redlock>(connect(list));
+        clients.emplace_back(locks);
+        return load.start(locks);
+    }
+
     // For a while, one client has the old list and one the new.
     void roll_out(const List& list) {
-        first = load.start(connect(list));
+        first = start_client(list);
         EXPECT_TRUE(load.goes_on());
-        second = load.start(connect(list));
+        second = start_client(list);
     }
     static void wait_for_longest_ttl() { std::this_thread::sleep_for(ttl); }
 
     void hand_over(RedisServer& from, RedisServer& to) {
         ASSERT_EQ(to.query({"REPLICAOF", "127.0.0.1", std::to_string(from.port())}).text, "OK");
         ASSERT_TRUE(eventually(patience, [&] {
-            return from.info("replication", "slave0").find("state=online") != std::string::npos;
+            return to.info("replication", "master_link_status") == "up" &&
+                   from.info("replication", "slave0").find("state=online") != std::string::npos;
         }));
         ASSERT_EQ(from.query({"FAILOVER", "TO", "127.0.0.1", std::to_string(to.port())}).text, "OK");
         ASSERT_TRUE(eventually(patience, [&] { return to.info("replication", "role") == "master"; }));
+    }
+    // Until a client has had a write refused, it takes the old server for a master, and may report two.
+    [[nodiscard]] bool clients_see_a_replica_at(std::size_t place) const {
+        return std::ranges::all_of(clients, [=](const std::weak_ptr<Redlock>& client) {
+            const auto locks = client.lock();
+            return !locks || eventually(patience, [&] {
+                return locks->nodes()[place].role == NodeStatus::Role::replica;
+            });
+        });
     }
 
     std::chrono::milliseconds quarantine{0};
     std::unique_ptr<Cluster> servers;
     std::shared_ptr<ListRecorder> recorder = std::make_shared<ListRecorder>();
     Workload load{{.names = {"a", "b", "c"}, .ttl = ttl, .longest_hold = 200ms}};
+    std::vector<std::weak_ptr<Redlock>> clients;
     Workload::Client first;
     Workload::Client second;
 };
@@ -97,10 +115,11 @@ TEST_F(Procedure, replace_all_five_running_servers_one_after_another) {
     Redlock holder = connect(list);
     auto held = holder.lock("held", {.ttl = 100s, .wait = 30s});
     ASSERT_TRUE(held && all_vote(holder));
-    for (std::size_t& node : list) {
-        RedisServer& old = server(node);
-        node += 5;
-        hand_over(old, server(node));
+    for (std::size_t place = 0; place < list.size(); ++place) {
+        RedisServer& old = server(place);
+        list[place] += 5;
+        ASSERT_NO_FATAL_FAILURE(hand_over(old, server(list[place])));
+        ASSERT_TRUE(clients_see_a_replica_at(place));
         roll_out(list);
         old.terminate();
         holder = connect(list);
