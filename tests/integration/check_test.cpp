@@ -362,27 +362,38 @@ class CheckedRights : public ::testing::Test {
         ASSERT_EQ(node.query(command).text, "OK") << remedy;
     }
 
-    RedisServer node{durable};
-};
-
-TEST_F(CheckedRights, Missing_rights_are_reported_with_the_command_that_grants_them) {
-    set_user({"reset", "on", ">secret", "~orders/*", "~{orders/*", "resetchannels", "&redlock:*", "+@all"});
-    EXPECT_FALSE(has(check("orders/42"), Code::missing_rights)) << check("orders/42");
-    const std::vector<std::string> rights{
-        "+set",  "+get",       "+del",       "+exists",         "+pttl",        "+pexpire",    "+time",
-        "+eval", "+evalsha",   "+zadd",      "+zrank",          "+zrange",      "+zrem",       "+publish",
-        "+info", "+subscribe", "+client|id", "+client|setname", "+client|kill", "+script|load"};
-    for (const std::string& right : rights) {
+    // The user gets every right but this one.
+    void expect_remedy_without(const std::string& right) {
         std::vector<std::string> rule{"reset",         "on",         ">secret", "~orders/*", "~{orders/*",
-                                      "resetchannels", "&redlock:*", "+select"};
-        std::copy_if(rights.begin(), rights.end(), std::back_inserter(rule),
-                     [&](const std::string& other) { return other != right; });
+                                      "resetchannels", "&redlock:*", "+select", "+subscribe"};
+        rule.insert(rule.end(), probed_rights.begin(), probed_rights.end());
+        std::erase(rule, right);
         set_user(rule);
         const Finding missing = found(check("orders/42"), Code::missing_rights, 0);
         EXPECT_EQ(missing.remedy, "ACL SETUSER <user> " + right) << missing.what;
         apply(missing.remedy);
         EXPECT_FALSE(has(check("orders/42"), Code::missing_rights)) << right;
     }
+
+    // check() tries these commands, but only asks a script about SUBSCRIBE.
+    const std::vector<std::string> probed_rights{
+        "+set",        "+get",     "+del",     "+exists",    "+pttl",           "+pexpire",
+        "+time",       "+eval",    "+evalsha", "+zadd",      "+zrank",          "+zrange",
+        "+zrem",       "+publish", "+info",    "+client|id", "+client|setname", "+client|kill",
+        "+script|load"};
+    RedisServer node{durable};
+};
+
+TEST_F(CheckedRights, Missing_rights_are_reported_with_the_command_that_grants_them) {
+    set_user({"reset", "on", ">secret", "~orders/*", "~{orders/*", "resetchannels", "&redlock:*", "+@all"});
+    EXPECT_FALSE(has(check("orders/42"), Code::missing_rights)) << check("orders/42");
+    for (const std::string& right : probed_rights) expect_remedy_without(right);
+}
+
+TEST_F(CheckedRights, A_missing_right_to_subscribe_is_reported_too) {
+    if (node.query({"EVAL", "return type(redis.acl_check_cmd)", "0"}).text != "function")
+        GTEST_SKIP() << "this server has no redis.acl_check_cmd";
+    expect_remedy_without("+subscribe");
 }
 
 TEST_F(CheckedRights, Key_and_channel_rights_are_checked_too) {
@@ -402,7 +413,7 @@ TEST_F(CheckedRights, Key_and_channel_rights_are_checked_too) {
 }
 
 TEST_F(CheckedRights, A_refusal_of_writes_is_found_if_only_some_keys_may_be_written) {
-    set_user({"reset", "on", ">secret", "~orders/*", "~{orders/*", "&redlock:*", "+@all"});
+    set_user({"reset", "on", ">secret", "~orders/*", "~{orders/*", "resetchannels", "&redlock:*", "+@all"});
     node.query({"CONFIG", "SET", "min-replicas-to-write", "1"});
     EXPECT_THAT(found(check("orders/42"), Code::writes_refused, 0).what, HasSubstr("NOREPLICAS"));
     EXPECT_EQ(found(check(), Code::writes_unknown, 0).severity, Severity::note);
@@ -427,12 +438,12 @@ TEST_F(CheckedRights, A_missing_right_to_run_scripts_is_reported) {
 }
 
 TEST_F(CheckedRights, The_consequence_of_each_missing_right_is_reported) {
-    const auto why_without = [&](const std::string& right) {
-        set_user({"reset", "on", ">secret", "~*", "&*", "+@all", right});
+    const auto why_without = [&](const auto&... rights) {
+        set_user({"reset", "on", ">secret", "~*", "&*", "+@all", rights...});
         return found(check(), Code::missing_rights, 0).why;
     };
     EXPECT_THAT(why_without("-info"), HasSubstr("one server have two votes"));
-    EXPECT_THAT(why_without("-client|kill"), HasSubstr("leave a key until"));
+    EXPECT_THAT(why_without("-client", "+client|id", "+client|setname"), HasSubstr("leave a key until"));
     EXPECT_THAT(why_without("-del"), HasSubstr("cannot release"));
     EXPECT_THAT(why_without("-pexpire"), HasSubstr("cannot extend"));
     EXPECT_EQ(why_without("-evalsha"), "as a result, every script is sent as text");

@@ -17,6 +17,7 @@
 #include "integration/documented_rule.hpp"
 #include "integration/growth_parts.hpp"
 #include "integration/kinds.hpp"
+#include "integration/waiting_parts.hpp"
 #include "redlock/detail/protocol/products.hpp"
 #include "support/redis_cluster.hpp"
 
@@ -242,7 +243,7 @@ TEST(RealCluster, R58_a_stranger_at_the_masters_address_gets_no_key) {
         return "redis+cluster://" + clusters[0].place(seed) + "/t";
     };
     for (RedisServer* stranger : {&plain, &clusters[1].master_of("t")}) {
-        master.query({"CONFIG", "SET", "cluster-announce-port", std::to_string(stranger->port())});
+        announce_port(master, stranger->port());
         Redlock locks{uri_of(master), quarantined_for(0s)};
         const auto lock = locks.try_lock("{t}" + std::to_string(stranger->port()), 60s).value();
         EXPECT_EQ(master.get(std::string{lock.resource()}), lock.token().str());
@@ -262,7 +263,8 @@ TEST(RealCluster, R58_a_stranger_at_the_masters_address_gets_no_key) {
 }
 
 TEST(RealCluster, R59_the_preferred_endpoint_comes_first_and_the_others_follow) {
-    if (RedisServer{}.major_version() < 7) GTEST_SKIP() << "Redis 7 has brought host names";
+    if (RedisServer{}.query({"CONFIG", "GET", "cluster-preferred-endpoint-type"}).elements.empty())
+        GTEST_SKIP() << "this server has no cluster-preferred-endpoint-type";
     RedisCluster cluster{{.masters = 1, .has_replicas = false}};
     const std::string port = ":" + std::to_string(cluster[0].port());
     // The server does not listen on 127.0.0.2. "127.1" is a third spelling of where it does.
@@ -303,7 +305,7 @@ TEST(RealCluster, check_computes_the_margin_of_the_quarantine) {
 }
 
 TEST(RealCluster, needs_the_documented_rights_on_seeds_and_master) {
-    if (RedisServer{}.major_version() < 7) GTEST_SKIP() << "the rule is written for Redis 7";
+    if (!knows_channel_rights()) GTEST_SKIP() << "this server has no channel permissions";
     RedisCluster cluster{two_masters({.password = "of-default"})};
     const auto change_user = [&](const std::vector<std::string>& words) {
         for (std::size_t i = 0; i < cluster.size(); ++i) ASSERT_EQ(cluster[i].query(words).text, "OK");
@@ -336,7 +338,7 @@ TEST(RealCluster, needs_the_documented_rights_on_seeds_and_master) {
     EXPECT_THAT(refusal("locks:changed").remedy, HasSubstr("+time"));
     change_user({"ACL", "SETUSER", "locks", "resetkeys", "~{locks}orders/*"});
     EXPECT_THAT(refusal("locks:changed").remedy, HasSubstr("~{<tag>}*"));
-    change_user({"ACL", "SETUSER", "locks", "-cluster|nodes"});
+    change_user({"ACL", "SETUSER", "locks", "-cluster", "+cluster|slots"});
     EXPECT_THAT(refusal("locks:changed").remedy, HasSubstr("+cluster|nodes"));
 }
 

@@ -6,16 +6,14 @@
 
 #include "integration/fixture.hpp"
 #include "integration/kinds.hpp"
+#include "support/command_log.hpp"
 #include "support/delay_proxy.hpp"
 #include "support/fake_node.hpp"
 
 namespace redlock::test {
 namespace {
 
-// The statistics distinguish subcommands only from Redis 7 on.
-bool has_ended_a_connection(RedisServer& node) {
-    return node.major_version() < 7 || node.command_stat("client|kill") >= 1;
-}
+bool has_ended_a_connection(const CommandLog& log) { return log.count({"CLIENT", "KILL"}) >= 1; }
 
 TEST(Late, R6_the_first_lock_of_a_fresh_redlock_soon_has_the_votes_of_all_nodes) {
     Cluster cluster{5};
@@ -52,6 +50,7 @@ TEST(Late, R7_a_set_that_lands_after_we_gave_up_is_undone) {
 // The node has the key, and the connection on which its release was sent is gone.
 TEST(Late, R20_a_release_that_was_lost_with_its_connection_comes_with_the_next_one) {
     Cluster cluster{3};
+    const CommandLog log{cluster[0]};
     DelayProxy proxy{{cluster[0].uri()}, 0ms};
     Redlock locks{{proxy.uris()[0], cluster[1].uri(), cluster[2].uri()}, patient()};
     warm_up(locks);
@@ -67,12 +66,13 @@ TEST(Late, R20_a_release_that_was_lost_with_its_connection_comes_with_the_next_o
         return std::none_of(all.begin(), all.end(),
                             [&](const HeldKind& held) { return cluster.count_holding(held.key) > 0; });
     }));
-    EXPECT_TRUE(has_ended_a_connection(cluster[0]));
+    EXPECT_TRUE(has_ended_a_connection(log));
 }
 
 // The node hangs, with our SET unread in its socket, while the connection is replaced.
 TEST(Late, R20_a_set_on_a_replaced_connection_leaves_no_key) {
     Cluster cluster{3};
+    const CommandLog log{cluster[0]};
     DelayProxy proxy{{cluster[0].uri()}, 0ms};
     Redlock locks{{proxy.uris()[0], cluster[1].uri(), cluster[2].uri()}, patient()};
     warm_up(locks);
@@ -87,7 +87,7 @@ TEST(Late, R20_a_set_on_a_replaced_connection_leaves_no_key) {
     cluster[0].resume();
     EXPECT_TRUE(eventually(patience, [&] {
         static_cast<void>(locks.try_lock("other", 60s));
-        return has_ended_a_connection(cluster[0]) && cluster.count_holding("name") == 0;
+        return has_ended_a_connection(log) && cluster.count_holding("name") == 0;
     }));
     EXPECT_TRUE(is_clean(cluster));
 }

@@ -12,6 +12,7 @@
 
 #include "integration/growth_parts.hpp"
 #include "integration/kinds.hpp"
+#include "integration/waiting_parts.hpp"
 
 namespace redlock::test {
 namespace {
@@ -159,8 +160,14 @@ TEST_F(Lists, R44_another_prefix_keeps_applications_apart_and_foreign_data_stays
     EXPECT_TRUE(eventually(patience, [&] { return servers[5].keys().empty(); }));
 }
 
+TEST_F(Lists, R44_check_reports_a_key_of_another_type_in_place_of_the_lists) {
+    servers[1].query({"HSET", "redlock-lists", "not", "ours"});
+    Redlock locks = connect({0, 1, 2}, "check");
+    EXPECT_EQ(finding_of(locks, Finding::Code::lists_unknown).value_or(Finding{}).node, 1U);
+}
+
 TEST_F(Lists, R44_a_user_without_the_right_locks_as_before_and_is_refused_once) {
-    if (servers[0].major_version() < 7) GTEST_SKIP() << "the rule is written for Redis 7";
+    if (!knows_channel_rights()) GTEST_SKIP() << "this server has no channel permissions";
     servers[0].query({"ACL", "SETUSER", "old", "on", ">secret", "~a*", "~{a*", "&*", "+@all"});
     Redlock locks{{servers[0].tcp_uri("old:secret")}, quarantined_for(1s)};
     for (auto ttl = 1min; ttl < 20min; ++ttl) ASSERT_TRUE(got(locks.try_lock("a", ttl)));

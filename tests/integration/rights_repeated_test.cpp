@@ -27,6 +27,15 @@ std::map<std::string, int> refused_commands(RedisServer& node) {
     return refused;
 }
 
+// Before Redis 7, the statistics count a subcommand under its command.
+std::map<std::string, int> as_counted_by(RedisServer& node, const std::map<std::string, int>& counts) {
+    node.query({"CLIENT", "GETNAME"});
+    if (node.command_stat("client|getname") > 0) return counts;
+    std::map<std::string, int> sums;
+    for (const auto& [name, count] : counts) sums[name.substr(0, name.find('|'))] += count;
+    return sums;
+}
+
 struct Denied {
     std::string rights;
     std::map<std::string, int> refused;
@@ -35,10 +44,11 @@ struct Denied {
 class RefusedOnce : public ::testing::TestWithParam<Denied> {
    protected:
     void SetUp() override {
-        if (node().major_version() < 7) GTEST_SKIP() << "this server does not count refused commands";
+        if (!knows_channel_rights()) GTEST_SKIP() << "this server has no channel permissions";
         node().query({"ACL", "SETUSER", "locks", "on", ">secret", "~*", "&*", "+@all"});
         std::istringstream words{GetParam().rights};
-        for (std::string word; words >> word;) node().query({"ACL", "SETUSER", "locks", word});
+        for (std::string word; words >> word;)
+            ASSERT_EQ(node().query({"ACL", "SETUSER", "locks", word}).text, "OK");
     }
     [[nodiscard]] RedisServer& node() { return cluster_[0]; }
     [[nodiscard]] std::string uri() { return "unix://locks:secret@" + node().socket_path(); }
@@ -65,7 +75,7 @@ TEST_P(RefusedOnce, R29_in_a_hundred_locks_with_reconnects) {
     EXPECT_TRUE(held->unlock());
     ASSERT_TRUE(is_soon_over(waiting));
     EXPECT_TRUE(waiting.get());
-    EXPECT_EQ(refused_commands(node()), GetParam().refused);
+    EXPECT_EQ(refused_commands(node()), as_counted_by(node(), GetParam().refused));
 }
 
 // Options::credentials may return a different user.
@@ -98,13 +108,13 @@ TEST(RefusedToOneUser, R25_a_node_votes_again_once_INFO_is_allowed) {
     EXPECT_TRUE(eventually(patience, [&] { return got(locks.try_lock("name", 60s)); }));
 }
 
-// The login asks for two INFO sections at once.
+// The login asks for two INFO sections at once. Redis 6 cannot take away a single subcommand.
 INSTANTIATE_TEST_SUITE_P(Kinds, RefusedOnce,
                          ::testing::Values(Denied{"", {}}, Denied{"-info", {{"info", 2}}},
-                                           Denied{"-client|id", {{"client|id", 1}}},
-                                           Denied{"-client|setname", {{"client|setname", 1}}},
-                                           Denied{"-client|kill", {{"client|kill", 1}}},
-                                           Denied{"-script|load", {{"script|load", 1}}},
+                                           Denied{"-client +client|setname +client|kill", {{"client|id", 1}}},
+                                           Denied{"-client +client|id +client|kill", {{"client|setname", 1}}},
+                                           Denied{"-client +client|id +client|setname", {{"client|kill", 1}}},
+                                           Denied{"-script", {{"script|load", 1}}},
                                            Denied{"-evalsha", {{"evalsha", 1}}},
                                            Denied{"-subscribe", {{"subscribe", 1}}},
                                            Denied{"-info -client -script -evalsha -subscribe -@pubsub",

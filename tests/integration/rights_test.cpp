@@ -8,6 +8,7 @@
 #include "integration/documented_rule.hpp"
 #include "integration/waiting_parts.hpp"
 #include "redlock/inspect.hpp"
+#include "support/command_log.hpp"
 
 namespace redlock::test {
 namespace {
@@ -84,10 +85,11 @@ class LimitedUser {
     void reconnect() {
         Redlock locks = connect();
         static_cast<void>(locks.try_lock("orders/1", 60s));
+        const CommandLog log{node()};
         node().query({"CLIENT", "KILL", "USER", "locks"});
         EXPECT_TRUE(eventually_or_refused([&] {
             static_cast<void>(locks.try_lock("orders/1", 60s));
-            return node().major_version() < 7 || node().command_stat("client|kill") > 1;
+            return log.count({"CLIENT", "KILL"}) > 1;
         }));
     }
 };

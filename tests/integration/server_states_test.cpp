@@ -108,7 +108,6 @@ TEST_F(ServerState, maxclients_is_reported_as_the_reason_and_the_node_recovers) 
 
 TEST_F(ServerState, a_pause_of_one_node_costs_no_time_and_leaves_no_key) {
     for (const std::string what : {"ALL", "WRITE"}) {
-        if (node().major_version() < 7 && what == "WRITE") continue;
         ASSERT_EQ(node().query({"CLIENT", "PAUSE", "300", what}).text, "OK");
         const auto before = std::chrono::steady_clock::now();
         auto lock = locks.try_lock("name", 60s);
@@ -186,6 +185,8 @@ TEST_F(ServerState, NOREPLICAS_is_a_refusal_and_a_refused_release_is_retried_lat
     auto held = held_by_all();
     ASSERT_TRUE(held) << held.error().message();
     configure("min-replicas-to-write", "1");
+    if (!node().query({"EVAL", "return redis.call('DEL', KEYS[1])", "1", "unused"}).is_error())
+        GTEST_SKIP() << "this server does not apply min-replicas-to-write to scripts";
     EXPECT_TRUE(is_refused_with("NOREPLICAS"));
     expect_failure_alone("NOREPLICAS");
     expect_release_by_the_others(*held);
@@ -223,18 +224,19 @@ TEST_F(ServerState, READONLY_after_a_failover_is_rechecked_until_the_node_is_a_m
     expect_all_is_well();
 }
 
-// Each key takes a while to load.
+// Each key takes a while to load, and the server answers after every 2 MB.
 TEST(ServerStart, LOADING_is_a_refusal_and_the_node_recovers) {
     Cluster good{2};
     ServerOptions options;
-    options.arguments = {"--key-load-delay", "1000", "--loading-process-events-interval-bytes", "1024"};
+    options.arguments = {"--key-load-delay", "1000", "--rdbcompression", "no"};
     std::optional<RedisServer> slow;
     try {
         slow.emplace(options);
     } catch (const std::exception&) {
         GTEST_SKIP() << "this server cannot be made to load slowly";
     }
-    slow->query({"EVAL", "for i = 1, 3000 do redis.call('SET', 'key' .. i, string.rep('x', 1000)) end", "0"});
+    slow->query(
+        {"EVAL", "for i = 1, 3000 do redis.call('SET', 'key' .. i, string.rep('x', 10000)) end", "0"});
     ASSERT_EQ(slow->query({"SAVE"}).text, "OK");
     slow->kill();
     slow->begin_restart(Data::keep);

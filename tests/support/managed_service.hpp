@@ -11,6 +11,7 @@
 
 #include "support/fake_node.hpp"
 #include "support/redis_client.hpp"
+#include "support/redis_cluster.hpp"
 #include "support/redis_server.hpp"
 
 namespace redlock::test {
@@ -33,11 +34,10 @@ class ManagedService {
                        {.user = "scripts", .password = "any", .timeout = patience}},
           for_others_{Address::unix_path(server.socket_path()), {.timeout = patience}},
           proxy_{scripted_node([this](const Request& request) { return answer(request); }, Family::tcp)} {
+        if (server.info("cluster", "cluster_enabled") == "1") announce_port(server, proxy_.port());
         Request user{"ACL", "SETUSER", "scripts", "on", "nopass", "~*", "allchannels", "+@all"};
         for (const std::string& command : restrictions_.not_in_scripts) user.push_back("-" + command);
         server.query(user);
-        server.query({"CONFIG", "SET", "cluster-announce-ip", "127.0.0.1", "cluster-announce-port",
-                      std::to_string(proxy_.port())});
     }
 
     [[nodiscard]] std::string uri() const { return proxy_.uri(); }

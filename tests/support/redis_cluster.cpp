@@ -286,6 +286,19 @@ bool RedisCluster::is_healthy() {
     return views.size() == 1;
 }
 
+void announce_port(RedisServer& member, std::uint16_t port) {
+    const std::string number = std::to_string(port);
+    run(member, {"CONFIG", "SET", "cluster-announce-ip", "127.0.0.1"});
+    run(member, {"CONFIG", "SET", "cluster-announce-port", number});
+    const auto announces = [&] { return own_line_of(member).at(1).starts_with("127.0.0.1:" + number + "@"); };
+    if (announces()) return;
+    member.restart_with({"--cluster-announce-ip", "127.0.0.1", "--cluster-announce-port", number});
+    wait_for("a member announces another port", [&] {
+        return announces() &&
+               run(member, {"CLUSTER", "INFO"}).text.find("cluster_state:ok") != std::string::npos;
+    });
+}
+
 std::vector<RedisCluster> start_clusters(std::size_t count, const RedisCluster::Settings& settings) {
     std::vector<RedisCluster> clusters;
     clusters.reserve(count);

@@ -83,6 +83,10 @@ class RedisCluster {
     std::vector<std::unique_ptr<RedisServer>> servers_;
 };
 
+// Makes a member of a cluster announce this port of 127.0.0.1. Before Redis 7 that takes a restart, so the
+// member may lose its keys and users.
+void announce_port(RedisServer& member, std::uint16_t port);
+
 // Starts `count` independent clusters side by side.
 [[nodiscard]] std::vector<RedisCluster> start_clusters(std::size_t count,
                                                        const RedisCluster::Settings& settings = {});

@@ -69,6 +69,11 @@ void RedisServer::restart(Data data) {
     wait_until_ready();
 }
 
+void RedisServer::restart_with(const std::vector<std::string>& arguments) {
+    options_.arguments.insert(options_.arguments.end(), arguments.begin(), arguments.end());
+    restart();
+}
+
 void RedisServer::begin_restart(Data data) {
     kill();
     if (data == Data::discard) directory_.clear();

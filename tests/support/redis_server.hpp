@@ -100,6 +100,8 @@ class RedisServer {
     // Kills the server if it is running, and starts it again at the same addresses. Only persisted data is
     // kept.
     void restart(Data data = Data::keep);
+    // Restarts the server with these further arguments, which later restarts keep.
+    void restart_with(const std::vector<std::string>& arguments);
     // The first half of restart(), for restarting several servers at once.
     void begin_restart(Data data);
     // Waits until the server answers PING. Throws, with its log, if it has exited or is not ready in time.
@@ -114,7 +116,7 @@ class RedisServer {
     [[nodiscard]] std::optional<std::chrono::milliseconds> pttl(const std::string& key);
     // All keys of database 0 that have not expired, sorted. (DBSIZE would count expired ones as well.)
     [[nodiscard]] std::vector<std::string> keys();
-    // How many times `command` ("set", "client|kill") has run, from INFO commandstats.
+    // How many times `command` ("set") has run, from INFO commandstats. Redis 6 counts no subcommands.
     [[nodiscard]] std::uint64_t command_stat(const std::string& command);
     // The version of Redis. A Valkey server reports the Redis version that it is compatible with.
     [[nodiscard]] int major_version() { return std::stoi(info("server", "redis_version")); }
