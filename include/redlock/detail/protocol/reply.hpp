@@ -278,10 +278,10 @@ using Ballots = PerNode<Ballot>;
 
 /// Removes the secrets of the request and the login from the error's text.
 [[nodiscard]] inline Ballot read_error_reply(const Command& command, Reply reply) {
-    const std::string error = without_script_frame(reply.text);
-    reply.text = error;
     if (command.kind() == Command::Kind::release && is_about_type(reply.text)) return {Vote::denied, {}, {}};
     if (is_unknown_script(reply)) return {Vote::refused, "NOSCRIPT it does not know the script", {}};
+    const std::string error = without_script_frame(reply.text);
+    reply.text = error;
     auto secrets = command.secrets();
     for (const std::string_view secret : reply.secrets) secrets.push_back(secret);
     Ballot answer{Vote::refused, scrubbed(reply.text, secrets), {}};
