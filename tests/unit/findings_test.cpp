@@ -322,6 +322,20 @@ TEST_F(Findings, Each_sign_of_an_unfinished_rewrite_is_enough) {
     }
 }
 
+TEST_F(Findings, A_rewrite_that_Redis_begins_by_itself_is_no_fault) {
+    const auto is_fit_with = [&](const std::string& base, const std::string& size) {
+        nodes[0].persistence = "aof_enabled:1\r\naof_rewrite_in_progress:1\r\naof_current_size:" + size +
+                               "\r\naof_base_size:" + base + "\r\n";
+        return report().is_fit();
+    };
+    options.restart_quarantine.reset();
+    EXPECT_TRUE(is_fit_with("88", "67108865"));
+    EXPECT_TRUE(is_fit_with("4000000000", "8000000000"));
+    EXPECT_FALSE(is_fit_with("88", "67108864"));
+    EXPECT_FALSE(is_fit_with("4000000000", "7999999999"));
+    EXPECT_FALSE(is_fit_with("0", "8000000000")) << "Redis 7 counts the writes during the first rewrite";
+}
+
 TEST_F(Findings, A_cache_is_offered_another_server_first) {
     nodes[0].memory = "maxmemory:1000\r\nmaxmemory_policy:allkeys-lru\r\n";
     EXPECT_THAT(only().remedy, testing::StartsWith("another server"));

@@ -59,18 +59,25 @@ struct Product {
     return enabled.empty() ? product.kind == Product::Kind::dragonfly : enabled == "0";
 }
 
+/// Reads INFO persistence. Returns true if the append-only file has grown so much that Redis rewrites it by
+/// itself, with its default settings.
+[[nodiscard]] inline bool is_due_for_rewrite(std::string_view persistence) noexcept {
+    std::uint64_t base = 0;
+    std::uint64_t size = 0;
+    return read_number(info_field(persistence, "aof_base_size"), base) &&
+           read_number(info_field(persistence, "aof_current_size"), size) && base > 0 && size / 2 >= base &&
+           size > (std::uint64_t{64} << 20U);
+}
+
 /// Reads INFO persistence. Returns the line that shows a pending or failed rewrite of the append-only file,
 /// or nothing. The first rewrite creates the file, and a restart before its end loses the data. A later
-/// rewrite is harmless, but looks the same as the first one after appendonly was turned off and on.
+/// rewrite is harmless. But unless it is due, it looks like the first after appendonly was turned off and on.
 [[nodiscard]] inline std::string_view unfinished_rewrite(std::string_view persistence) noexcept {
     if (info_field(persistence, "aof_enabled") != "1") return {};
-    for (const std::string_view line :
-         {"aof_last_bgrewrite_status:err", "aof_rewrite_scheduled:1", "aof_rewrite_in_progress:1"}) {
-        std::string_view value = line;
-        const std::string_view name = take_field(value, ':');
-        if (info_field(persistence, name) == value) return line;
-    }
-    return {};
+    if (info_field(persistence, "aof_last_bgrewrite_status") == "err") return "aof_last_bgrewrite_status:err";
+    if (info_field(persistence, "aof_rewrite_scheduled") == "1") return "aof_rewrite_scheduled:1";
+    const bool is_running = info_field(persistence, "aof_rewrite_in_progress") == "1";
+    return is_running && !is_due_for_rewrite(persistence) ? "aof_rewrite_in_progress:1" : "";
 }
 
 /// Reads INFO persistence. A service may hide the fields, so false does not mean that the file is missing.
