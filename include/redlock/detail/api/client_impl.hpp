@@ -382,8 +382,8 @@ ClientInterface::Owner make_client(std::unique_ptr<TransportBase> transport,
     return ClientImpl<>::open(std::move(transport), std::move(clock), options);
 }
 
-template <class>
-Task<CheckReport> survey_nodes(Scheduler& scheduler, Token random, std::string resource) {
+template <class L>
+Dependent<L, Task<CheckReport>> survey_nodes(Scheduler& scheduler, Token random, std::string resource) {
     Survey<> survey{scheduler, random, resource};
     co_return co_await survey.run();
 }

@@ -139,8 +139,8 @@ template <class = Lazy>
                                                  std::unique_ptr<const ClockBase> clock,
                                                  const Options& options);
 
-template <class = Lazy>
-Task<CheckReport> survey_nodes(Scheduler& scheduler, Token random, std::string resource);
+template <class L = Lazy>
+Dependent<L, Task<CheckReport>> survey_nodes(Scheduler& scheduler, Token random, std::string resource);
 
 [[nodiscard]] inline Failure moved_from() {
     return Failure{errc::invalid_argument, "this Redlock was moved from"};

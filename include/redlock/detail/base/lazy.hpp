@@ -2,6 +2,8 @@
 // Marks code that the compiler must not generate until it is used.
 #pragma once
 
+#include <type_traits>
+
 #include "redlock/version.hpp"
 
 namespace redlock { inline namespace v0_7 { namespace detail {
@@ -15,5 +17,9 @@ namespace redlock { inline namespace v0_7 { namespace detail {
 /// g++ also generates the coroutines that an inline member calls, in spite of an `extern template`. So a
 /// class that the tests use directly defines such members outside its body.
 struct Lazy;
+
+/// T, as a type that depends on L. g++ 11 crashes on a coroutine template whose signature depends on nothing.
+template <class L, class T>
+using Dependent = std::conditional_t<sizeof(L*) != 0, T, void>;
 
 }}}  // namespace redlock::detail

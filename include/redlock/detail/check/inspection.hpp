@@ -136,9 +136,10 @@ inline void conclude(Inspection& inspection) {
 }
 
 /// Asks all nodes about a resource, and waits for every answer.
-template <class = Lazy>
-[[gnu::cold]] Task<Inspection> gather_inspection(Scheduler& scheduler, const RoundFactory& rounds,
-                                                 std::string resource) {
+template <class L = Lazy>
+[[gnu::cold]] Dependent<L, Task<Inspection>> gather_inspection(Scheduler& scheduler,
+                                                               const RoundFactory& rounds,
+                                                               std::string resource) {
     const auto connect_by = scheduler.now() + scheduler.options().connect_timeout;
     auto round = rounds.peek(resource);
     round->if_unconnected = IfUnconnected::defer;

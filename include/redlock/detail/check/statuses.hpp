@@ -52,8 +52,8 @@ namespace redlock { inline namespace v0_7 { namespace detail {
 }
 
 /// Asks all nodes for their time, unless Options::ask_nodes forbids it, and returns their statuses.
-template <class = Lazy>
-[[gnu::cold]] Task<std::vector<NodeStatus>> gather_statuses(Scheduler& scheduler) {
+template <class L = Lazy>
+[[gnu::cold]] Dependent<L, Task<std::vector<NodeStatus>>> gather_statuses(Scheduler& scheduler) {
     const auto connect_by = scheduler.now() + scheduler.options().connect_timeout;
     co_await scheduler.next_turn(nullptr);
     if (scheduler.nodes().connect_quorum() == Sent::connecting)

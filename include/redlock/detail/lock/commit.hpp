@@ -23,10 +23,10 @@ namespace redlock { inline namespace v0_7 { namespace detail {
 /// Sets `fences` to the largest values in `round`, and replaces `round` by one that writes them to the other
 /// nodes. If `above` is set, it adds one to each value: other clients may adopt the same token, and a number
 /// that one of them has received must not be used again.
-template <class = Lazy>
-Task<Verdict> commit_largest(Scheduler& scheduler, const RoundFactory& rounds, const LockSpec& spec,
-                             const Token& token, RoundPtr& round, Fences& fences, Call* call,
-                             bool above = false) {
+template <class L = Lazy>
+Dependent<L, Task<Verdict>> commit_largest(Scheduler& scheduler, const RoundFactory& rounds,
+                                           const LockSpec& spec, const Token& token, RoundPtr& round,
+                                           Fences& fences, Call* call, bool above = false) {
     fences = largest_fences(round->ballots, spec.counter_count());
     for (std::int64_t& fence : fences) fence += above ? 1 : 0;
     round = rounds.commit(spec, token, *round, fences, above);

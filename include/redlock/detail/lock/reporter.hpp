@@ -39,11 +39,12 @@ class Reporter final : public Counted {
     // ---- acquiring ---------------------------------------------------------------------------------
 
     /// Runs a task that acquires or adopts a lock, and reports its result.
-    template <class = Lazy>
-    Task<Acquired> observe(LockSpecPtr spec, AcquiredEvent::Way way, Task<Acquired> task) const {
+    template <class L = Lazy>
+    Dependent<L, Task<Acquired>> observe(LockSpecPtr spec, AcquiredEvent::Way way,
+                                         Task<Acquired> task) const {
         const TimePoint began = context_.now();
         try {
-            Acquired result = co_await task;
+            Acquired result = co_await std::move(task);
             if (result) {
                 on_acquired(**result, way, began);
             } else {

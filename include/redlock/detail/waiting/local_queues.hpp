@@ -155,8 +155,8 @@ class LocalQueues {
     }
 
     /// Pauses between attempts. A local release ends the pause, even one that came during the last attempt.
-    template <class = Lazy>
-    Task<Verdict> pause(Waiter& waiter, TimePoint until) {
+    template <class L = Lazy>
+    Dependent<L, Task<Verdict>> pause(Waiter& waiter, TimePoint until) {
         const SuspendedPtr suspended = make_ref<Suspended>(until);
         {
             const Lock lock{mutex_};

@@ -255,7 +255,7 @@ class NodeQueue {
             } else if (!std::has_single_bit(own.misses_ + 1)) {
                 needed = tuning::timer_lateness;
             }
-            const auto asked = std::clamp(ceil<std::chrono::milliseconds>(needed),
+            const auto asked = std::clamp(std::chrono::ceil<std::chrono::milliseconds>(needed),
                                           std::chrono::milliseconds{1}, tuning::long_interval);
             const std::uint64_t number = waiter_number(++last_serial_, asked, waiter.spec->permits);
             enlisted_.insert({number, &own});
