@@ -67,7 +67,9 @@ class Procedure : public testing::Test {
             return to.info("replication", "master_link_status") == "up" &&
                    from.info("replication", "slave0").find("state=online") != std::string::npos;
         }));
-        ASSERT_EQ(from.query({"FAILOVER", "TO", "127.0.0.1", std::to_string(to.port())}).text, "OK");
+        ASSERT_EQ(
+            from.query({"FAILOVER", "TO", "127.0.0.1", std::to_string(to.port()), "TIMEOUT", "3000"}).text,
+            "OK");
         ASSERT_TRUE(eventually(patience, [&] { return to.info("replication", "role") == "master"; }));
     }
     // Until a client has had a write refused, it takes the old server for a master, and may report two.

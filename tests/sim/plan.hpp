@@ -333,7 +333,8 @@ struct Plan {
     std::uint32_t locks_served = 0;      ///< how many must be kept while the nodes' rate is low
     std::uint32_t failures_allowed = 0;  ///< for a Survivor, like the next two
     bool renews = false;
-    bool exits = false;  ///< it leaves the release to the destructors
+    bool exits = false;    ///< it leaves the release to the destructors
+    bool has_log = false;  ///< the clients have an observer, as in production
 
     Depth depth = Depth::messages;
     Wiring wiring;
@@ -346,12 +347,11 @@ struct Plan {
     [[nodiscard]] bool has_moving_members() const noexcept { return family == Family::moving; }
     [[nodiscard]] bool has_readers() const noexcept { return family == Family::readers; }
 
-    /// The clients' values of fence_ttl differ. In half of the drawn schedules, the clients have a log.
+    /// The clients' values of fence_ttl differ.
     [[nodiscard]] Options options_of(std::uint32_t client) const {
         Options own = options;
         own.fence_ttl *= 1 + client % 3;
-        if (hooks == nullptr && Random{seed, 8500}.one_in(2))
-            own.observer = log_to([](Level, std::string_view) {}, Level::warning);
+        if (has_log) own.observer = log_to([](Level, std::string_view) {}, Level::warning);
         return own;
     }
 

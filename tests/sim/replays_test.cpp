@@ -47,7 +47,7 @@ void replay_with_any_seed(Plan plan, Excuse excuse) {
 }
 
 TEST(Replay, R44_a_node_that_flaps_does_not_fill_the_backlog_of_one_that_hangs) {
-    replay({Family::clusters, 3379}, "announcement_postponed");
+    replay({Family::clusters, 4581}, "announcement_postponed");
 }
 
 // The connection stays open, and the seeds are not asked in time. Only the trace of the promotion shows it.

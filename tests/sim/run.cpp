@@ -56,9 +56,7 @@ void go_on(Outcome& outcome, const Plan& plan, bool with_timeline) {
     outcome.excuses.merge(next.excuses);
 }
 
-}  // namespace
-
-Plan plan_of(const Schedule& schedule) {
+Plan draw(const Schedule& schedule) {
     if (schedule.family == Family::keeping) return KeepPlanner{schedule}.draw();
     if (schedule.family == Family::large) return LargePlanner{schedule}.draw();
     if (schedule.family == Family::granting) return GrantPlanner{schedule}.draw();
@@ -66,6 +64,14 @@ Plan plan_of(const Schedule& schedule) {
     if (schedule.family == Family::fairness) return FairPlanner{schedule}.draw();
     Plan plan = Planner{schedule}.draw();
     return schedule.depth == Depth::streams ? deep::Planner{std::move(plan)}.draw() : plan;
+}
+
+}  // namespace
+
+Plan plan_of(const Schedule& schedule) {
+    Plan plan = draw(schedule);
+    plan.has_log = Random{plan.seed, 8500}.one_in(2);
+    return plan;
 }
 
 Outcome run(const Plan& plan, bool with_timeline) {
