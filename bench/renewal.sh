@@ -10,6 +10,7 @@
 #     load                       the largest number of locks that are renewed on time; about four minutes
 #   --only REGEX                 only the cells or rows whose names match
 #   --tree-only                  runs `slow` without the releases
+#   --against COMMIT           runs `slow` beside that commit instead
 #   --out DIR                    where the builds are kept (default: build/renewal)
 #
 # The exit status is 1 if a part misses its target, and 2 if it cannot be run.
@@ -134,9 +135,13 @@ while (($# > 0)); do
     case $1 in
         cells | slow | storm | idle | load) parts+=("$1") ;;
         --tree-only) slow_versions=(tree) ;;
-        --only | --out)
+        --only | --out | --against)
             [[ -n ${2:-} ]] || give_up "$1 needs a value"
-            if [[ $1 == --only ]]; then only=$2; else out=$2; fi
+            case $1 in
+                --only) only=$2 ;;
+                --out) out=$2 ;;
+                --against) slow_versions=(tree "$2") ;;
+            esac
             shift
             ;;
         -h | --help) sed -n '3,/^set/{/^set/d;s/^# \{0,1\}//;p}' bench/renewal.sh; exit 0 ;;

@@ -4,7 +4,9 @@
 #
 #   tests/run.sh                  unit tests, simulations, and integration tests on private Redis servers
 #   tests/run.sh --gate           what CI runs for each change: the linters, the sanitizers and most tests
-#   tests/run.sh --all            for each night and each release: all repeatable checks not marked "long"
+#   tests/run.sh --all            for each night: all repeatable checks not marked "long", but the other systems
+#                                 only if their code or the build has changed
+#   tests/run.sh --release        the same, with the other systems in any case
 #   tests/run.sh --long           the same, and the tests that take hours
 #   tests/run.sh --search         one round of fresh schedules, fuzzing, chaos and mutants; adds to tests/findings.txt
 #   tests/run.sh --status         lists what a release still needs on these files
@@ -14,7 +16,7 @@
 #   tests/run.sh --chaos SECONDS  only fault injection on real nodes and clients, for that long (3 or more)
 #   tests/run.sh --no-setup       installs nothing
 #
-# --all and --long skip each part that has passed on the files that it reads, so you can stop and continue them.
+# --all, --release and --long skip each part that has passed on the files that it reads, so you can stop and continue them.
 #
 # The exit status is 1 if a part has failed, or has skipped something that tests/runner/allowed_skips.txt does not list.
 # It is also 1 for --search while a finding is open, and for --status if it lists something. A wrong option gives 2.
@@ -93,6 +95,7 @@ legs=()
 setup=yes
 gate=no
 all=no
+release=no
 long=no
 search=no
 afresh=no
@@ -101,7 +104,8 @@ while [[ $# -gt 0 ]]; do
     case $1 in
     --gate) gate=yes ;;
     --all) all=yes ;;
-    --long) all=yes long=yes ;;
+    --release) all=yes release=yes ;;
+    --long) all=yes release=yes long=yes ;;
     --search) search=yes ;;
     --status)
         open=$(lacking)
@@ -174,6 +178,7 @@ fi
 declare -A entries=() change_times=() rounds=()
 times=()
 missing=()
+postponed=()
 for leg in "${legs[@]}"; do
     hash=none run=all
     if [[ $counts == yes ]]; then
@@ -189,11 +194,14 @@ for leg in "${legs[@]}"; do
     entries[$leg]=$(entry_of "$leg" "$run" "$hash")
     if [[ $is_whole == yes && $afresh == no && $run != round* && -e ${entries[$leg]} ]]; then
         echo "$leg has passed on these files"
+    elif [[ $is_whole == yes && $afresh == no && $release == no ]] && can_wait_for_release "$leg"; then
+        postponed+=("$leg")
     else
         missing+=("$leg")
     fi
 done
 legs=("${missing[@]}")
+[[ ${#postponed[@]} -eq 0 ]] || echo "left for --release: ${postponed[*]}"
 
 # --- running the parts ----------------------------------------------------------------------------------
 
@@ -230,9 +238,13 @@ run_leg() {
 record_leg() {
     if [[ ${change_times[$1]} != "$(hash_of change_times_of "$1")" ]]; then
         echo "$1 does not count, because its files have changed meanwhile" >>build/skipped
-    elif ! { mkdir -p -- "${entries[$1]%/*}" && touch -- "${entries[$1]}"; }; then
-        echo "cannot record that $1 has passed" >&2
+        return
     fi
+    local entry passed=("${entries[$1]}")
+    if is_system_leg "$1"; then passed+=("$(system_entry_of "$1")"); fi
+    for entry in "${passed[@]}"; do
+        { mkdir -p -- "${entry%/*}" && touch -- "$entry"; } || echo "cannot record that $1 has passed" >&2
+    done
 }
 
 failed=()
@@ -256,6 +268,7 @@ for index in "${!legs[@]}"; do
     if [[ $status -ne 0 ]]; then
         failed+=("$leg")
         [[ $counts == no ]] || rm -f -- "${entries[$leg]}" "${entries[$leg]%/*}/all"
+        if is_system_leg "$leg"; then rm -f -- "$(system_entry_of "$leg")"; fi
         { sed 's/^/  /' build/leg-reasons && failed_tests; } >>build/failures || true
         printf -- '--- %s FAILED after %d s\n' "$leg" "$((SECONDS - began))"
         continue
@@ -278,6 +291,8 @@ if [[ ${#failed[@]} -gt 0 ]]; then
     cat -- build/failures
     exit 1
 fi
-[[ $is_whole == no || $all == no || -s build/skipped ]] || echo 'All parts have passed on these files.'
+if [[ $is_whole == yes && $all == yes && ! -s build/skipped ]]; then
+    echo "All parts have passed on these files${postponed[*]:+, except those left for --release}."
+fi
 # A new round tries other cases, so its pass must not hide what an earlier one has found.
 if [[ $search == yes ]] && open_findings | grep .; then exit 1; fi

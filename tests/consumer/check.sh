@@ -265,7 +265,7 @@ wrong_component)
 wrong_version)
     expect_refused 9
     expect_refused "0.$((${minor_version#0.} + 1))"
-    for earlier in 0.1 0.2 0.2.0 0.3 0.3.0 0.4 0.4.0 0.5 0.5.0; do
+    for earlier in 0.1 0.2 0.2.0 0.3 0.3.0 0.4 0.4.0 0.5 0.5.0 0.6 0.6.0; do
         configure -DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" -DREDLOCK_WANTED=$earlier
     done
     ;;

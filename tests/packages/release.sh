@@ -61,8 +61,8 @@ refuses 'uncommitted changes' tag "$url"
 refuses 'uncommitted changes' build "$url"
 git commit -q -a -m 'Date'
 
-refuses '--all still needs only' check
-refuses '--all still needs only' tag "$url"
+refuses '--release still needs only' check
+refuses '--release still needs only' tag "$url"
 tests/run.sh --all --no-setup >/dev/null
 echo 'something' >tests/findings.txt && git add tests && git commit -q -m 'Find'
 refuses 'open finding: something' tag "$url"

@@ -32,8 +32,9 @@ repeats() {
     found=$(awk -v file="$1" '$1 == file { print $2 }' <<<"$table" | xargs)
     [[ $found == "$2" ]] || fail "an edit to $1 repeats '$found', not '$2'"
 }
-repeats tests/integration/late_test.cpp 'main asan-ubsan tsan-clang'
-repeats tests/integration/basics_test.cpp 'main asan-ubsan tsan-clang bare matrix libcxx newest-gcc'
+repeats tests/integration/late_test.cpp 'main oldest-redis newest-redis asan-ubsan tsan-clang'
+repeats tests/integration/basics_test.cpp \
+    'main oldest-redis newest-redis oldest-gcc asan-ubsan tsan-clang bare matrix libcxx newest-gcc'
 repeats tests/chaos/judge.cpp 'faults network'
 repeats tests/model/will.hpp 'model'
 repeats README.md 'manual'

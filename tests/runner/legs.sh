@@ -5,8 +5,11 @@
 # The function leg_<name> (with _ for -) runs a part, and fails if it does. reads.sh says which files a part reads.
 gate_legs=(format shell python asan tsan-clang tidy suites)
 # The parts that mostly wait come early, and those that run in the background meanwhile come last.
-all_legs=(format shell python site compile docs runner bench faults network compat main command examples manual unit sim
-    consumer asan-ubsan tsan-clang packages bare matrix model tidy mysql macos freebsd libcxx newest-gcc musl aarch64 arm32)
+all_legs=(format shell python site compile docs runner bench faults network compat main oldest-redis newest-redis command
+    examples manual unit sim consumer cmake oldest-gcc asan-ubsan tsan-clang packages bare matrix model tidy mysql macos
+    freebsd libcxx newest-gcc musl aarch64 arm32)
+# Unless a release is due, --all runs these only after a change to the files that reads.sh lists as "systems".
+system_legs=(macos freebsd musl aarch64 arm32)
 long_legs=(tsan posix long)
 search_legs=(seeds fuzz chaos mutants)
 # These only compute and have no deadlines, and the others often leave a processor idle.
@@ -26,7 +29,11 @@ declare -A about=(
     [bench]='the tests of the benchmarks'
     [unit]='g++: unit tests, and calls when memory runs out'
     [sim]='fixed schedules and the fuzz corpus; a seed gives the same schedule under g++ and a sanitized clang++'
-    [main]='g++: the suites on real servers; with micromamba, some tests on Redis 6.2, Redis 8.8 and Valkey 9.1'
+    [main]='g++: the suites on real servers'
+    [oldest-redis]='the integration suite and the command on Redis 6.2.6; needs micromamba'
+    [newest-redis]='the same on Redis 8.8 and Valkey 9.1'
+    [oldest-gcc]='g++ 11, optimised: the suites with the short set, the command and the frozen programs'
+    [cmake]="a user's project with CMake 3.22 and 4; needs micromamba"
     [command]='the redlock command'
     [examples]='the examples and their script'
     [consumer]="each public header alone, and a user's project with every way to get the library"
@@ -74,6 +81,7 @@ declare -A needs=(
     [fuzz]='build test sanitize'
     [bare]='root'
     [matrix]='root build test tidy'
+    [oldest-gcc]="$usual_needs gcc11"
     [libcxx]='build run test'
     [newest-gcc]='build run test'
     [aarch64]='build run test aarch64'
@@ -116,6 +124,8 @@ declare -A part_labels=(
 
 # shellcheck source=tests/runner/reads.sh
 . tests/runner/reads.sh
+# shellcheck source=tests/runner/versions.sh
+. tests/runner/versions.sh
 
 leg_format() {
     # Other versions of clang-format format differently.
@@ -334,39 +344,7 @@ leg_long() {
 
 leg_main() {
     build ci redlock_main
-    local status=0
-    test_other_servers || status=1
     run_tests ci "${part_labels[main]}"
-    return "$status"
-}
-
-# Debian's servers have neither DELEX nor DELIFEQ, and word some errors differently. So this runs the tests of
-# those on servers from conda-forge. The fast paths also run on the oldest server there.
-test_other_servers() {
-    if ! command -v micromamba >/dev/null; then
-        skip 'the tests on Redis 6.2, Redis 8.8 and Valkey 9.1 need micromamba'
-        return 0
-    fi
-    local package prefix server tests status=0
-    for package in redis-server=6.2.6 redis-server=8.8.0 valkey-server=9.1.0; do
-        prefix=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/${package/=/-}
-        server=$prefix/bin/${package%=*}
-        if [[ ! -x $server && $setup == no ]]; then
-            skip "$package is not installed, and --no-setup installs nothing"
-            continue
-        fi
-        tests='FastPaths.*:UsualRequests.*:*/CounterLife.*'
-        [[ $package == *=6.* ]] || tests+=':NativeRelease*:Managed.*:RealCluster.R5*:RealCluster.needs_*'
-        echo "the tests on $package"
-        { [[ -x $server ]] || micromamba create -q -y -p "$prefix" --override-channels -c conda-forge "$package"; } &&
-            REDIS_SERVER=$server REDLOCK_EXPECT_NATIVE_RELEASE=1 timeout 300 build/ci/tests/redlock_integration_tests \
-                --gtest_filter="$tests" --gtest_brief=1 \
-                --gtest_output=xml:build/new-server.xml &&
-            python3 -B tests/runner/results.py skips build/new-server.xml | note_skips && continue
-        echo "the tests on $package" >>build/leg-reasons
-        status=1
-    done
-    return "$status"
 }
 
 leg_mysql() {

@@ -15,6 +15,9 @@ folders_of() { echo "$library tests/support tests/shims" "${@/#/tests/}"; }
 short_set="tests/integration/short_set.txt docs/operate/access.md
     $(sed -n 's|^[a-z]|tests/integration/&|p' tests/integration/short_set.txt)"
 platform='tests/platforms/*.sh tests/roots/parts.sh'
+versions=tests/runner/versions.sh
+on_servers="$(folders_of integration command) tools/command docs/operate $versions"
+consumed="$installed tests/consumer tests/compat/release_* tests/compat/with_node.sh tests/support/*.sh examples/quickstart.cpp"
 cross_built="$(folders_of unit header) $platform examples/hello.cpp examples/testing/googletest.cpp"
 
 # shellcheck disable=SC2086  # lists of words
@@ -32,8 +35,12 @@ declare -A reads=(
     [tsan-clang]=$(folders_of $asan_suites $tsan_suites)
     [command]="$(folders_of command) tools/command examples/metrics/rules.yml"
     [examples]="$(folders_of examples) examples tools/command tools/progress.sh"
-    [consumer]="$installed tests/consumer tests/header tests/compat/release_* tests/compat/with_node.sh tests/support/*.sh
-        tools/single_header.py examples/quickstart.cpp"
+    [consumer]="$consumed tests/header tools/single_header.py"
+    [cmake]="$consumed $versions"
+    [oldest-redis]=$on_servers
+    [newest-redis]=$on_servers
+    [oldest-gcc]="$(folders_of unit sim memory fuzz tls async asio testing command compat header) $short_set $versions
+        tools/command examples"
     [compat]="$(folders_of compat) tools/release.sh"
     [faults]=$(folders_of chaos)
     [network]="$(folders_of network) tools/command"
@@ -54,6 +61,9 @@ declare -A reads=(
     [arm32]="$(folders_of unit testing) $platform"
     [macos]=$cross_built
     [freebsd]=$cross_built
+    # This is no part. A change to these files makes --all run the other systems.
+    [systems]='include/redlock/detail/platform include/redlock/detail/base cmake CMakeLists.txt CMakePresets.json
+        tests/platforms/*.sh'
     # The other parts run these tests too, but only this one runs again if a document changes.
     [manual]="*.md $code tools/command examples tests/support tests/shims tests/command tests/consumer tests/examples/*.py
         tests/sim/timelines* $(echo tests/integration/{readme_errors,rights,native_release,cluster,fencing_postgres}_test.cpp)"

@@ -62,11 +62,29 @@ open_rounds() {
     done
 }
 
+is_system_leg() { [[ " ${system_legs[*]:-} " == *" $1 "* ]]; }
+
+# system_entry_of <part>: prints the file that says that the part has passed on today's files for the systems.
+system_entry_of() { entry_of "$1" systems "$(hash_of contents_of systems)"; }
+
+# can_wait_for_release <part>: it tests another system, and that system's files are as in the last release or the
+# part's last pass. A new version changes every header, which does not count.
+can_wait_for_release() {
+    local commit paths changes
+    is_system_leg "$1" || return 1
+    [[ ! -e $(system_entry_of "$1") ]] || return 0
+    read -r -d '' -a paths <<<"${reads[systems]}" || true
+    commit=$(awk '/^[0-9]/ { last = $2 } END { print last }' tests/compat/releases.txt)
+    changes=$(git diff -U0 "$commit" -- "${paths[@]}" 2>/dev/null) || return 1
+    changes=$(sed -E '/^[-+]/!d; /^(\+\+\+|---) /d; /inline namespace v[0-9]/d' <<<"$changes")
+    [[ -z $changes && -z $(git ls-files --others --exclude-standard -- "${paths[@]}") ]]
+}
+
 # Prints what a release still needs on these files.
 lacking() {
     local leg count
     for leg in "${all_legs[@]}"; do
-        [[ -e $(entry_of "$leg" all "$(hash_of contents_of "$leg")") ]] || echo "tests/run.sh --all still needs $leg"
+        [[ -e $(entry_of "$leg" all "$(hash_of contents_of "$leg")") ]] || echo "tests/run.sh --release still needs $leg"
     done
     for leg in "${search_legs[@]}"; do
         count=$(open_rounds "$leg" "$(hash_of contents_of "$leg")" | wc -l)
