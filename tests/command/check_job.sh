@@ -57,8 +57,8 @@ late_loss_is_reported() {
 
 unconfirmed_release_is_reported() {
     expect 0 'the release is not confirmed' run unconfirmed \
-        sh -c 'for n in 1 2 3; do redis-cli -s node$n.sock config set min-replicas-to-write 1; done'
-    at_nodes config set min-replicas-to-write 0 >/dev/null
+        sh -c 'for n in 1 2 3; do redis-cli -s node$n.sock acl setuser default -@write; done'
+    at_nodes acl setuser default +@all >/dev/null
 }
 
 # This happens with `2>&1 | less`.

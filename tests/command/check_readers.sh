@@ -80,8 +80,10 @@ permits_limit_the_jobs() {
 permits_give_up_soon_beside_a_slow_node() {
     local node began=$SECONDS
     for node in 1 3; do on "$node" eval "for i = 0, 999 do redis.call('SET', 'many/' .. i, 'theirs', 'EX', 600) end" 0; done
+    # On the servers that have os.clock, TIME stands still during a script.
     launch busy.out redis-cli -s "$directory/node3.sock" -r 400 eval "
         local function now() local time = redis.call('TIME') return time[1] + time[2] / 1e6 end
+        now = rawget(_G, 'os') and os.clock or now
         local done = now() + 0.3
         while now() < done do end" 0
     "$redlock" --connect-timeout 5s --node-timeout 50ms run -n --ttl 1s --permits 1000 many true 2>"$directory/many.out" &&

@@ -24,7 +24,7 @@ verdict 1 'WARNING: 3 of 3 nodes can vote; found not_durable: all 3 nodes: appen
 said '^warning not_durable: all 3 nodes: appendonly is no'
 [[ $(grep -c -e '^warning' -e '^  set:' "$directory/out") -eq 2 ]] || fail "it repeats itself: $(cat "$directory/out")"
 expect 1 '"fit":false' check --json orders/42
-everywhere config set appendonly yes appendfsync always
+for node in 1 2 3; do configure "$node" appendonly yes appendfsync always; done
 await 'check does not pass' "$redlock" check >/dev/null
 verdict 0 'OK: 3 of 3 nodes can vote'
 said 'nothing found'
@@ -36,17 +36,17 @@ never_said 'not fit'
 as_user verdict 2 'CRITICAL: 0 of 3 nodes can vote, but a lock needs 2; login_refused: all 3 nodes: .*WRONGPASS.*'
 expect_json 1 "(j['has_quorum'], j['voters'], j['quorum']) == (True, 3, 3)" --nodes "$REDLOCK_NODES,$two_dead" check --json
 expect_json 2 "(j['has_quorum'], j['voters'], j['quorum']) == (False, 1, 2)" --nodes "$no_quorum" check --json
-on 1 config set maxmemory 100mb maxmemory-policy allkeys-lru
+configure 1 maxmemory 100mb maxmemory-policy allkeys-lru
 verdict 2 'CRITICAL: 3 of 3 nodes can vote; found evicts: .*node1.sock: .*allkeys-lru.*'
-on 1 config set maxmemory 0 min-replicas-to-write 1
+configure 1 maxmemory 0 min-replicas-to-write 1
 verdict 1 'WARNING: 2 of 3 nodes can vote; writes_refused: .*node1.sock: .+'
 everywhere acl setuser locks on '>secret' '~orders/*' '~{orders/*' '&*' +@all
 as_user verdict 1 'WARNING: 2 of 3 nodes can vote; writes_refused: .+; give a NAME to test writes'
-on 1 config set min-replicas-to-write 0 maxmemory-policy noeviction maxmemory 1
+configure 1 min-replicas-to-write 0 maxmemory-policy noeviction maxmemory 1
 as_user verdict 1 'WARNING: 2 of 3 nodes can vote; writes_refused: .+; found memory_nearly_full: .+; give a NAME to test writes'
 on 1 config set maxmemory 0
 as_user verdict 0 'OK: 3 of 3 nodes can vote; give a NAME to test writes'
-on 1 acl setuser locks '-client|kill'
+on 1 acl setuser locks -client '+client|id' '+client|setname'
 as_user expect_output 1 check
 never_said '\|'
 sed -n 's/^  set: \(ACL SETUSER\) <user>/\1 locks/p' "$directory/out" | on 1 # the remedy works as it is printed

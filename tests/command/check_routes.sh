@@ -43,5 +43,5 @@ fi
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=node -addext subjectAltName=IP:127.0.0.1 \
     -keyout "$directory/key.pem" -out "$directory/cert.pem" 2>"$directory/openssl.log"
 port=$(free_port)
-on 1 config set tls-cert-file "$directory/cert.pem" tls-key-file "$directory/key.pem" tls-auth-clients no tls-port "$port"
+configure 1 tls-cert-file "$directory/cert.pem" tls-key-file "$directory/key.pem" tls-auth-clients no tls-port "$port"
 uses_node1 "rediss://127.0.0.1:$port" 0 --ca "$directory/cert.pem"

@@ -94,7 +94,8 @@ at_master() { redis-cli -s "$directory/master.sock" "$@"; }
 at_promoted() { redis-cli -s "$directory/promoted.sock" "$@"; }
 listens() { port=$((20000 + RANDOM % 10000)) && [[ $(at_master config set port "$port") == OK ]]; }
 is_synced() { [[ $(at_promoted info replication) == *master_link_status:up* ]]; }
-at_master config set bind 127.0.0.1 repl-diskless-sync-delay 0 >/dev/null
+at_master config set bind 127.0.0.1 >/dev/null
+at_master config set repl-diskless-sync-delay 0 >/dev/null
 await 'the master finds no port' listens
 at_promoted replicaof 127.0.0.1 "$port" >/dev/null
 await 'the replica does not sync' is_synced

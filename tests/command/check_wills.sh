@@ -186,15 +186,18 @@ little_memory() {
 
 is_up() { query member cluster info | grep -q 'cluster_state:ok'; }
 shards() {
-    local ports port bus
-    ports=$(python3 -c '
-import socket
-probes = [socket.create_server(("127.0.0.1", 0)) for _ in range(2)]
-print(*(probe.getsockname()[1] for probe in probes))')
-    read -r port bus <<<"$ports"
-    server_options=(--bind 127.0.0.1 --port "$port" --cluster-enabled yes --cluster-port "$bus" --cluster-announce-ip 127.0.0.1)
+    local port
+    # A member also listens 10,000 above its port.
+    port=$(python3 -c '
+import contextlib, random, socket
+for port in random.sample(range(10000, 20000), 100):
+    with contextlib.suppress(OSError):
+        probes = [socket.create_server(("127.0.0.1", each)) for each in (port, port + 10000)]
+        break
+print(port)')
+    server_options=(--bind 127.0.0.1 --port "$port" --cluster-enabled yes --cluster-announce-ip 127.0.0.1)
     start_servers member
-    query member cluster addslotsrange 0 16383 >/dev/null
+    query member cluster addslots {0..16383} >/dev/null
     await 'the cluster does not start' is_up
     local REDLOCK_NODES=redis+cluster://127.0.0.1:$port/locks
     hold orders "$wills" 4

@@ -11,6 +11,15 @@ minimal_rights=(on '>secret' '~orders/*' '~{orders/*' +set +get +del +exists +pt
 ask() { redis-cli -e -s "$directory/node$1.sock" "${@:2}"; }
 on() { ask "$@" >/dev/null; }
 everywhere() { on 1 "$@" && on 2 "$@" && on 3 "$@"; }
+# configure <node> <setting> <value>...: Redis 6 takes one setting at a time.
+configure() {
+    local node=$1
+    shift
+    while [[ $# -gt 0 ]]; do
+        on "$node" config set "$1" "$2"
+        shift 2
+    done
+}
 has_copies() { [[ $(at_nodes exists "$2" | grep -c 1) -eq $1 ]]; }
 as_user() { REDLOCK_USER=locks REDLOCK_PASSWORD=secret "$@"; }
 
