@@ -215,6 +215,17 @@ TEST_F(RenewalLane, R53_a_short_lease_costs_no_long_ones_in_an_overload) {
     EXPECT_EQ(model.kept(ttl), 1U);
 }
 
+TEST_F(RenewalLane, R53_the_queue_of_long_leases_leaves_time_for_a_short_one) {
+    LaneModel model{1, 10s};
+    model.take(1200);
+    model.take(1, 1s);
+    model.pass(4s);
+    model.turn = LaneModel::Time{ttl} / capacity;
+    model.pass(40s);
+    EXPECT_EQ(model.kept(), 1200U);
+    EXPECT_EQ(model.kept(1s), 1U);
+}
+
 TEST_F(RenewalLane, R53_jitter_on_a_long_route_is_no_queue) {
     LaneModel model{1, ttl, 100ms};
     model.jitter = 100ms;

@@ -52,6 +52,14 @@ struct Fit {
 /// *overloaded*, until the delay is gone or turns out to be distance. Driver only.
 class RenewalGauge {
    public:
+    /// All renewals share one queue at the nodes, so the shortest lease sets its aim, for as long as it
+    /// lasts.
+    void on_sent(const RenewalNeeds& needs, std::int64_t lease_ends, std::int64_t now) noexcept {
+        if (needs.patience > least_patience_ && least_patience_ends_ >= now) return;
+        least_patience_ = needs.patience;
+        least_patience_ends_ = lease_ends;
+    }
+
     /// Takes the answer to a renewal that was admitted at `place`, and judges it by its own `patience`.
     [[nodiscard]] Fit on_answer(const Latency& latency, Place place, const LaneNow& lane,
                                 std::chrono::nanoseconds patience) noexcept {
@@ -91,7 +99,7 @@ class RenewalGauge {
         };
         // The aim must not be below a step: a route between the two would narrow the lane with each round
         // trip.
-        return {Fit::Cause::queue, width_for(patience / 2), width_for(patience * 7 / 8)};
+        return {Fit::Cause::queue, width_for(least_patience_ / 2), width_for(patience * 7 / 8)};
     }
 
     /// Returns the longest time of the last few renewals.
@@ -141,6 +149,8 @@ class RenewalGauge {
         return 2 * std::clamp(static_cast<double>(last.load) / static_cast<double>(place.load), 1.0, 3.0);
     }
 
+    std::chrono::nanoseconds least_patience_{0};
+    std::int64_t least_patience_ends_ = INT64_MIN;  ///< the first reading of the clock, like Ticket::rank
     std::chrono::nanoseconds answer_time_{0};
     std::chrono::nanoseconds distance_{0};  ///< 0 until a longer route is found
     Spell spell_;

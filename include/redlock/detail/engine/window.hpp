@@ -80,6 +80,8 @@ class AdmissionWindow {
             ticket->is_listed = false;
             ticket->has_room = true;
             ticket->place = {++lane.admitted, lane.load};
+            if (ticket->lane == Lane::renewals)
+                gauge_.on_sent(ticket->needs, ticket->rank, now.reading(0).count());
             return ticket;
         }
         return nullptr;
