@@ -122,6 +122,19 @@ class [[nodiscard]] Task : public detail::TaskBase {
     [[nodiscard]] T take() { return *std::move(static_cast<promise_type&>(ended()).value); }
     T await_resume() { return take(); }
 
+#if defined(__GNUC__) && !defined(__clang__) && __GNUC__ < 12
+    /// g++ 11 cannot use a named task as its own awaiter, unless T is trivial.
+    [[nodiscard]] auto operator co_await() noexcept {
+        struct Awaiter {
+            Task& task;
+            bool await_ready() const noexcept { return false; }
+            auto await_suspend(std::coroutine_handle<> caller) noexcept { return task.await_suspend(caller); }
+            T await_resume() { return task.take(); }
+        };
+        return Awaiter{*this};
+    }
+#endif
+
    private:
     Task(std::coroutine_handle<> handle, Promise& promise) noexcept : TaskBase{handle, promise} {}
 };

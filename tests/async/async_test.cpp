@@ -30,6 +30,16 @@ namespace {
 
 using testing::HasSubstr;
 
+TEST(Async, awaits_a_named_task) {
+    const auto inner = []() -> Task<std::string> { co_return std::string(100, 'x'); };
+    const auto outer = [&]() -> Task<std::string> {
+        auto task = inner();
+        auto text = co_await task;
+        co_return text;
+    };
+    EXPECT_EQ(sync_wait(outer()), std::string(100, 'x'));
+}
+
 TEST(Async, reads_joins_shares_and_takes_permits) {
     Cluster cluster{3};
     Options options = patient();

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Workarounds for g++ 12 in the option structs. Delete this file and function_member.hpp when that
-// compiler is no longer supported.
+// Workarounds for g++ 11 and 12 in the option structs. Delete this file and function_member.hpp when those
+// compilers are no longer supported.
 #pragma once
 
 #include <functional>

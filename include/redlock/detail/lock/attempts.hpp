@@ -48,7 +48,7 @@ class Attempts {
         AttemptTiming timing{now + algorithm_.least_time(*spec, attempt), connect_by};
         RoundPtr failed;
         Task<Result<LeasePtr>> task = make(spec, attempt, timing, call, failed);
-        Result<LeasePtr> result = co_await std::move(task);
+        Result<LeasePtr> result = co_await task;
         if (!result) co_await make_again(result, spec, attempt, timing, connect_by, call, failed);
         learn_from(slot, result, failed);
         co_return result;
@@ -73,7 +73,7 @@ class Attempts {
             if (!is_worth_it() || !scheduler_.nodes().try_reconnect(*failed)) break;
             timing.latest = last_of(timing.latest, scheduler_.now() + algorithm_.least_time(*spec, attempt));
             Task<Result<LeasePtr>> task = make(spec, attempt, timing, call, failed);
-            result = co_await std::move(task);
+            result = co_await task;
         }
     }
 

@@ -44,7 +44,7 @@ class Reporter final : public Counted {
                                          Task<Acquired> task) const {
         const TimePoint began = context_.now();
         try {
-            Acquired result = co_await std::move(task);
+            Acquired result = co_await task;
             if (result) {
                 on_acquired(**result, way, began);
             } else {

@@ -245,7 +245,7 @@ class Waiting {
         RoundPtr failed;
         Task<Result<LeasePtr>> task = attempts_.make(spec, terms, timing, call, failed);
         queues_.begin_attempt(waiter);
-        Result<LeasePtr> result = co_await std::move(task);
+        Result<LeasePtr> result = co_await task;
         if (!result) co_await attempts_.make_again(result, spec, terms, timing, connect_by, call, failed);
         Attempts<>::learn_from(slot, result, failed);
         slot.free();
