@@ -241,7 +241,7 @@ record_leg() {
         return
     fi
     local entry passed=("${entries[$1]}")
-    if is_system_leg "$1"; then passed+=("$(system_entry_of "$1")"); fi
+    if is_system_leg "$1"; then passed+=("$(system_entry_of "$1")") && rm -f -- "$record/$1-failed"; fi
     for entry in "${passed[@]}"; do
         { mkdir -p -- "${entry%/*}" && touch -- "$entry"; } || echo "cannot record that $1 has passed" >&2
     done
@@ -268,7 +268,7 @@ for index in "${!legs[@]}"; do
     if [[ $status -ne 0 ]]; then
         failed+=("$leg")
         [[ $counts == no ]] || rm -f -- "${entries[$leg]}" "${entries[$leg]%/*}/all"
-        if is_system_leg "$leg"; then rm -f -- "$(system_entry_of "$leg")"; fi
+        if is_system_leg "$leg"; then mkdir -p -- "$record" && touch -- "$record/$leg-failed"; fi
         { sed 's/^/  /' build/leg-reasons && failed_tests; } >>build/failures || true
         printf -- '--- %s FAILED after %d s\n' "$leg" "$((SECONDS - began))"
         continue

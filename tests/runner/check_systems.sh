@@ -21,7 +21,8 @@ echo "0.1.0 $(git rev-parse --short HEAD) 1" >tests/compat/releases.txt
 sed -i s/v0_1/v0_2/ include/platform/linux.hpp
 runs here 0 && said 'left for --release: other'
 runs '' 1 --status && said '--release still needs other'
-runs other 0 --release
+OTHER=false runs other 1 --release
+runs other 0
 runs '' 0 --status
 
 for change in 'touch include/platform/new.hpp' 'echo more >>include/platform/linux.hpp && commit'; do
@@ -32,8 +33,7 @@ for change in 'touch include/platform/new.hpp' 'echo more >>include/platform/lin
     runs here 0
 done
 
-OTHER=false runs other 1 --release
-runs other 0
+runs other 0 --release
 
 echo '0.2.0 1234567 1' >>tests/compat/releases.txt # a shallow clone lacks the commit
 rm -r -- "$XDG_CACHE_HOME"

@@ -67,11 +67,11 @@ is_system_leg() { [[ " ${system_legs[*]:-} " == *" $1 "* ]]; }
 # system_entry_of <part>: prints the file that says that the part has passed on today's files for the systems.
 system_entry_of() { entry_of "$1" systems "$(hash_of contents_of systems)"; }
 
-# can_wait_for_release <part>: it tests another system, and that system's files are as in the last release or the
-# part's last pass. A new version changes every header, which does not count.
+# can_wait_for_release <part>: it tests another system, has not failed, and the systems' files are as in the last release
+# or the part's last pass. A new version changes every header, which does not count.
 can_wait_for_release() {
     local commit paths changes
-    is_system_leg "$1" || return 1
+    is_system_leg "$1" && [[ ! -e $record/$1-failed ]] || return 1
     [[ ! -e $(system_entry_of "$1") ]] || return 0
     read -r -d '' -a paths <<<"${reads[systems]}" || true
     commit=$(awk '/^[0-9]/ { last = $2 } END { print last }' tests/compat/releases.txt)
