@@ -101,3 +101,11 @@ crash_and_start
 query "$node" set not-in-the-old-file 1 >/dev/null
 follow_steps true
 expect_durable 101
+
+# The page's way to restore the backup, which an append-only file would hide.
+query "$node" flushall >/dev/null
+cp backup.rdb "$node/dump.rdb"
+echo 'appendonly no' >>"$node/redis.conf"
+crash_and_start
+follow_steps true
+expect_durable 101

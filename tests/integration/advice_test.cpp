@@ -65,6 +65,7 @@ class FirstRewrite : public testing::Test {
         return log.at_end(words);
     }
 
+   public:
     RedisServer server;
 };
 

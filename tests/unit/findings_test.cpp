@@ -316,16 +316,17 @@ TEST_F(Findings, Each_sign_of_an_unfinished_rewrite_is_enough) {
         EXPECT_THAT(only().what, HasSubstr(sign));
 
         options.restart_quarantine = 10s;
-        EXPECT_TRUE(report().findings.empty()) << "a quarantine excuses a routine rewrite";
+        EXPECT_EQ(only().severity, Severity::note) << "a quarantine excuses a later rewrite";
         nodes[0].persistence = "aof_enabled:1\r\n" + sign + "\r\naof_base_size:0\r\n";
         EXPECT_EQ(only().code, Code::not_durable);
     }
 }
 
-TEST_F(Findings, A_rewrite_that_Redis_begins_by_itself_is_no_fault) {
+TEST_F(Findings, A_rewrite_that_Redis_begins_by_itself_is_only_a_note) {
     const auto is_fit_with = [&](const std::string& base, const std::string& size) {
         nodes[0].persistence = "aof_enabled:1\r\naof_rewrite_in_progress:1\r\naof_current_size:" + size +
                                "\r\naof_base_size:" + base + "\r\n";
+        EXPECT_EQ(only().code, Code::not_durable);
         return report().is_fit();
     };
     options.restart_quarantine.reset();

@@ -277,10 +277,12 @@ class NodeExamination {
     /// A quarantine protects the locks, but not the other data. So it excuses a rewrite only if the server
     /// has had a file before.
     void examine_rewrite() {
-        const std::string_view sign = unfinished_rewrite(facts_.persistence);
-        if (sign.empty() || (has_quarantine() && info_field(facts_.persistence, "aof_base_size") != "0"))
-            return;
-        found(Severity::warning, Code::not_durable,
+        const std::string_view info = facts_.persistence;
+        const std::string_view sign = unfinished_rewrite(info);
+        if (sign.empty()) return;
+        const bool is_excused =
+            is_routine_rewrite(info) || (has_quarantine() && info_field(info, "aof_base_size") != "0");
+        found(is_excused ? Severity::note : Severity::warning, Code::not_durable,
               joined({"its append-only file may be incomplete until a rewrite has succeeded (", sign, ")"}),
               "if appendonly has just been turned on, a restart loses its locks and its other data",
               std::string{rewrite_remedy});
@@ -306,7 +308,13 @@ class NodeExamination {
                  "no-appendfsync-on-rewrite no, which slows every client's writes at those times; or "
                  "Options::restart_quarantine, at least the longest ttl");
         }
-        if (!fsync.empty() && fsync != "always") return warn(joined({"appendfsync is ", fsync}), remedy);
+        if (!fsync.empty() && fsync != "always") {
+            return warn(
+                joined({"appendfsync is ", fsync}),
+                "CONFIG SET appendfsync always, which slows every client's writes, and then the same in "
+                "redis.conf (docs/operate/nodes.md); or leave the server as it is, and set "
+                "Options::restart_quarantine to the longest ttl");
+        }
         if (shows_aof && !fsync.empty()) return;
         found(Severity::note, Code::durability_unknown,
               shows_aof ? "CONFIG GET appendfsync is not permitted"

@@ -56,7 +56,7 @@ namespace redlock { inline namespace v0_7 { namespace detail {
         if (ballot.holder() == writer_is_waiting) nodes[i].detail = "a writer waits for it";
         if (ballot.values[1] < 0) {  // PTTL is negative for a key without a ttl
             is_endless = true;
-            nodes[i].detail = "the key has no ttl: it stays until someone deletes it";
+            nodes[i].detail = "the key has no ttl, so it may be your data: if so, lock another name";
         }
         remaining_ms = std::max({remaining_ms, ballot.values[1], std::int64_t{0}});
         const auto index = static_cast<std::size_t>(ballot.values[0]);

@@ -134,7 +134,6 @@ inline constexpr std::string_view no_time_in_scripts =
 /// What to do about the error OOM. A shorter fence_ttl does not remove the counters that exist.
 inline constexpr std::string_view full_memory_remedy =
     "raise maxmemory if its machine has memory to spare; if fencing counters fill it (each name leaves one), "
-    "also give all clients a "
-    "shorter Options::fence_ttl, such as ten minutes for a lock per order";
+    "also give all clients a shorter Options::fence_ttl, such as ten minutes for a lock per order";
 
 }}}  // namespace redlock::detail

@@ -22,7 +22,7 @@ struct Product {
     /// Dragonfly and Kvrocks have no run_id, so they would never leave a quarantine.
     std::string_view against_forgetting =
         "back up its data, then CONFIG SET appendonly yes and the other steps of docs/operate/nodes.md; "
-        "editing redis.conf first erases the data, and appendfsync always slows every client's writes; or "
+        "editing redis.conf first erases the data, and syncing slows every client's writes; or "
         "leave the server as it is, and set Options::restart_quarantine to the longest ttl";
 };
 
@@ -59,32 +59,36 @@ struct Product {
     return enabled.empty() ? product.kind == Product::Kind::dragonfly : enabled == "0";
 }
 
-/// Reads INFO persistence. Returns true if the append-only file has grown so much that Redis rewrites it by
-/// itself, with its default settings.
-[[nodiscard]] inline bool is_due_for_rewrite(std::string_view persistence) noexcept {
-    std::uint64_t base = 0;
-    std::uint64_t size = 0;
-    return read_number(info_field(persistence, "aof_base_size"), base) &&
-           read_number(info_field(persistence, "aof_current_size"), size) && base > 0 && size / 2 >= base &&
-           size > (std::uint64_t{64} << 20U);
-}
-
 /// Reads INFO persistence. Returns the line that shows a pending or failed rewrite of the append-only file,
-/// or nothing. The first rewrite creates the file, and a restart before its end loses the data. A later
-/// rewrite is harmless. But unless it is due, it looks like the first after appendonly was turned off and on.
+/// or nothing. The first rewrite creates the file, and a restart before its end loses the data.
 [[nodiscard]] inline std::string_view unfinished_rewrite(std::string_view persistence) noexcept {
     if (info_field(persistence, "aof_enabled") != "1") return {};
     if (info_field(persistence, "aof_last_bgrewrite_status") == "err") return "aof_last_bgrewrite_status:err";
     if (info_field(persistence, "aof_rewrite_scheduled") == "1") return "aof_rewrite_scheduled:1";
-    const bool is_running = info_field(persistence, "aof_rewrite_in_progress") == "1";
-    return is_running && !is_due_for_rewrite(persistence) ? "aof_rewrite_in_progress:1" : "";
+    return info_field(persistence, "aof_rewrite_in_progress") == "1" ? "aof_rewrite_in_progress:1" : "";
+}
+
+/// Reads INFO persistence. Returns true if a rewrite is running, and the file has grown so much that Redis
+/// starts one by itself. INFO does not say whether a rewrite is the first since appendonly was turned on.
+[[nodiscard]] inline bool is_routine_rewrite(std::string_view persistence) noexcept {
+    std::uint64_t base = 0;
+    std::uint64_t size = 0;
+    return unfinished_rewrite(persistence) == "aof_rewrite_in_progress:1" &&
+           read_number(info_field(persistence, "aof_base_size"), base) &&
+           read_number(info_field(persistence, "aof_current_size"), size) && base > 0 && size / 2 >= base &&
+           size > (std::uint64_t{64} << 20U);
+}
+
+/// Reads INFO persistence.
+[[nodiscard]] inline bool may_have_incomplete_file(std::string_view persistence) noexcept {
+    return !unfinished_rewrite(persistence).empty() && !is_routine_rewrite(persistence);
 }
 
 /// Reads INFO persistence. A service may hide the fields, so false does not mean that the file is missing.
 [[nodiscard]] inline bool shows_append_only_file(const Product& product,
                                                  std::string_view persistence) noexcept {
     if (product.kind == Product::Kind::garnet) return !persistence.empty();
-    return info_field(persistence, "aof_enabled") == "1" && unfinished_rewrite(persistence).empty();
+    return info_field(persistence, "aof_enabled") == "1" && !may_have_incomplete_file(persistence);
 }
 
 /// Reads INFO server. Returns true if scripts go on writing although min-replicas-to-write is not met.

@@ -369,7 +369,7 @@ class Login {
             info_.may_evict = may_evict(text);
         } else if (step == Step::info_persistence) {
             info_.may_forget = !needs_run_id(options_) && lacks_append_only_file(info_.product, text);
-            info_.is_rewriting = !needs_run_id(options_) && !unfinished_rewrite(text).empty();
+            info_.is_rewriting = !needs_run_id(options_) && may_have_incomplete_file(text);
             info_.is_durable = endpoint_.seeds().empty() && shows_append_only_file(info_.product, text);
         } else if (step == Step::id) {
             id_ = reply.integer;
