@@ -284,10 +284,13 @@ TEST_F(Findings, The_text_gives_a_remedy_once_for_all_nodes) {
     for (detail::NodeFacts& node : nodes) node.persistence = "aof_enabled:0\r\n";
     EXPECT_THAT(to_string(report()),
                 HasSubstr("ours\nwarning not_durable: all 3 nodes: appendonly is no\n  why"));
-    nodes[1] = good_node();
+    for (detail::NodeFacts& node : nodes) {
+        node.persistence = good_node().persistence;
+        node.fsync = "appendfsync\neverysec\n";
+    }
     nodes[1].fsync = "appendfsync\nno\n";
     const std::string text = to_string(report());
-    EXPECT_THAT(text, HasSubstr("warning not_durable: memory://b and memory://a: appendonly is no\n"
+    EXPECT_THAT(text, HasSubstr("warning not_durable: memory://b and memory://a: appendfsync is everysec\n"
                                 "warning not_durable: memory://a: appendfsync is no\n  why"));
     EXPECT_EQ(text.find("set:"), text.rfind("set:"));
     EXPECT_EQ(report().findings.size(), 3U);
@@ -302,6 +305,9 @@ TEST_F(Findings, The_remedy_for_persistence_names_the_first_step_the_page_and_th
     nodes[0].persistence = "loading:0\r\n";
     EXPECT_EQ(only().code, Code::durability_unknown);
     EXPECT_THAT(only().remedy, HasSubstr(remedy));
+    nodes[0] = good_node();
+    nodes[0].fsync = "appendfsync\neverysec\n";
+    EXPECT_THAT(only().remedy, testing::StartsWith("CONFIG SET appendfsync always, which slows"));
 }
 
 TEST_F(Findings, Each_sign_of_an_unfinished_rewrite_is_enough) {
