@@ -52,8 +52,7 @@ struct Fit {
 /// *overloaded*, until the delay is gone or turns out to be distance. Driver only.
 class RenewalGauge {
    public:
-    /// All renewals share one queue at the nodes, so the shortest lease sets its aim, for as long as it
-    /// lasts.
+    /// All renewals share one queue at the nodes, so the shortest lease sets its aim while it lasts.
     void on_sent(const RenewalNeeds& needs, std::int64_t lease_ends, std::int64_t now) noexcept {
         if (needs.patience > least_patience_ && least_patience_ends_ >= now) return;
         least_patience_ = needs.patience;
