@@ -22,7 +22,8 @@ PAGE = "docs/reference/api.md"
 INTERNAL = {"detail", "promise_type", "await_resume", "rebind_executor"}
 # The same goes for these names with their members, and for this header.
 NOT_CALLED = re.compile(r"Async::Async$|Endpoints::Item|Failure::(set_|add_)|Lock::operator const bool&"
-                        r"|LeaseClock::time_point::(reading|time_point)|Task::take|Token::Token|hiredis::FreeReply"
+                        r"|LeaseClock::time_point::(reading|time_point)|Task::(take|operator co_await)|Token::Token"
+                        r"|hiredis::FreeReply"
                         r"|Options::defaults|make_error_code|testing::Node::Node")
 NOT_INCLUDED = {"fence_errors.hpp"}
 
