@@ -128,7 +128,9 @@ class [[nodiscard]] Task : public detail::TaskBase {
         struct Awaiter {
             Task& task;
             bool await_ready() const noexcept { return false; }
-            auto await_suspend(std::coroutine_handle<> caller) noexcept { return task.await_suspend(caller); }
+            [[gnu::noinline]] std::coroutine_handle<> await_suspend(std::coroutine_handle<> caller) noexcept {
+                return task.await_suspend(caller);
+            }
             T await_resume() { return task.take(); }
         };
         return Awaiter{*this};
