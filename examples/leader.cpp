@@ -23,7 +23,8 @@ using namespace std::chrono_literals;
 namespace {
 
 std::shared_ptr<redlock::Observer> warnings() {
-    const auto print = [](redlock::Level, std::string_view text) { std::cerr << std::string{text} + '\n'; };
+    // Not std::cerr, which flushes std::cout, even in the middle of another thread's line.
+    const auto print = [](redlock::Level, std::string_view text) { std::clog << std::string{text} + '\n'; };
     return redlock::log_to(print, redlock::Level::warning);
 }
 
