@@ -40,6 +40,25 @@ TEST(Async, awaits_a_named_task) {
     EXPECT_EQ(sync_wait(outer()), std::string(100, 'x'));
 }
 
+TEST(Async, awaits_tasks_in_containers) {
+    int ended = 0;
+    const auto count = [&]() -> Task<> {
+        ++ended;
+        co_return;
+    };
+    const auto inner = []() -> Task<std::string> { co_return std::string(100, 'x'); };
+    const auto outer = [&]() -> Task<std::string> {
+        std::vector<Task<>> tasks;
+        tasks.push_back(count());
+        co_await tasks.front();
+        std::optional<Task<std::string>> task{inner()};
+        auto text = co_await *task;
+        co_return text;
+    };
+    EXPECT_EQ(sync_wait(outer()), std::string(100, 'x'));
+    EXPECT_EQ(ended, 1);
+}
+
 TEST(Async, reads_joins_shares_and_takes_permits) {
     Cluster cluster{3};
     Options options = patient();
