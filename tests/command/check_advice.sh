@@ -64,8 +64,7 @@ follow_steps() {
         case $step in
         redis-cli\ *)
             command=${step#redis-cli }
-            # shellcheck disable=SC2086  # several words
-            query "$node" $command >out.log 2>&1 || fail "$step fails"
+            eval "query $node $command" >out.log 2>&1 || fail "$step fails"
             ! grep -q '^ERR' out.log || fail "$step fails"
             [[ $command != --rdb* ]] || "$1"
             ;;
@@ -86,10 +85,13 @@ expect_durable() {
     "$redlock" --nodes "unix://$directory/$node.sock" --node-timeout 10s check >out.log || fail "$node: check does not pass"
 }
 
+last_backup() { printf '%s\n' backup*.rdb | tail -n 1; }
+is_after() { (($(date +%s) > $1)); }
+
 new_server idle
 follow_steps true
 expect_durable 100
-grep -qa 'user:100' backup.rdb || fail 'the backup lacks the data'
+grep -qa 'user:100' "$(last_backup)" || fail 'the backup lacks the data'
 
 new_server saving
 follow_steps start_snapshot
@@ -97,15 +99,27 @@ expect_durable 100
 
 new_server restarted-too-early
 follow_steps true skip-file
+first_backup=$(last_backup)
+query "$node" set not-in-the-snapshot 1 >/dev/null
 crash_and_start
+cp -r -- "$node" copy
 query "$node" set not-in-the-old-file 1 >/dev/null
+await 'the clock stands still' is_after "$(date +%s)" # no person begins again in the same second
 follow_steps true
 expect_durable 101
+! grep -qa not-in-the-old-file "$first_backup" || fail 'the second backup replaces the first'
 
 # The page's way to restore the backup, which an append-only file would hide.
 query "$node" flushall >/dev/null
-cp backup.rdb "$node/dump.rdb"
+cp -- "$(last_backup)" "$node/dump.rdb"
 echo 'appendonly no' >>"$node/redis.conf"
 crash_and_start
 follow_steps true
 expect_durable 101
+
+# The page's way to the keys that the early restart has lost.
+sed -i "s/$node/copy/" copy/redis.conf
+echo 'appendonly yes' >>copy/redis.conf
+node=copy
+start
+[[ $(query copy exists not-in-the-snapshot) == 1 ]] || fail 'the copy lacks the key that the restart has lost'
