@@ -9,6 +9,7 @@
 #include <iterator>
 
 #include "integration/documented_rule.hpp"
+#include "integration/growth_parts.hpp"
 #include "integration/waiting_parts.hpp"
 #include "redlock/detail/testing/model_redis.hpp"
 #include "support/fake_node.hpp"
@@ -64,6 +65,12 @@ class NativeReleases : public ::testing::Test {
         if (!knows_channel_rights()) std::erase(rights, "resetchannels");
         EXPECT_EQ(node_.query(rights).text, "OK");
         return Redlock{{"unix://locks:secret@" + node_.socket_path()}, without_notices()};
+    }
+
+    // Waits for the new connection. An attempt on the old one would be repeated, and add a release (R9).
+    void restart_for(Redlock& locks) {
+        node_.restart();
+        ASSERT_TRUE(all_vote(locks));
     }
 
     // Counts the refusals of the command in ACL LOG, which merges equal ones into one entry with a count.
@@ -203,7 +210,7 @@ TEST_F(NativeReleases, R41_fall_back_to_the_script_if_the_right_is_withdrawn) {
 TEST_F(NativeReleases, R41_get_a_new_trial_after_a_restart) {
     Redlock locks = connect_to(cluster_, without_notices());
     lock_and_release(locks, 3);
-    node_.restart();
+    restart_for(locks);
     lock_and_release(locks, 5);
     EXPECT_EQ(native_calls(), if_new(5));
     EXPECT_EQ(node_.command_stat("del"), 5 - if_new(4));
@@ -214,7 +221,7 @@ TEST_F(NativeReleases, R41_get_a_new_trial_after_a_restart_even_if_the_last_one_
     Redlock locks = connect_to(cluster_, without_notices());
     lock_and_release(locks, 3);
     EXPECT_EQ(refusals(), if_new(1));
-    node_.restart();  // forgets the ACL
+    restart_for(locks);  // forgets the ACL
     lock_and_release(locks, 5);
     EXPECT_EQ(native_calls(), if_new(5));
 }
