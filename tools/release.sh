@@ -45,8 +45,8 @@ set_version() {
     major=${BASH_REMATCH[1]} minor=${BASH_REMATCH[2]} patch=${BASH_REMATCH[3]}
     old=$(version_of_header)
     sed -i -e "s/^\(#define REDLOCK_VERSION_MAJOR\) .*/\1 $major/" -e "s/^\(#define REDLOCK_VERSION_MINOR\) .*/\1 $minor/" \
-        -e "s/^\(#define REDLOCK_VERSION_PATCH\) .*/\1 $patch/" -e "s/^\(#define REDLOCK_VERSION\) \".*/\1 \"$new\"/" "$header"
-    find include src -type f -exec sed -i "s/\(inline namespace v\)[0-9]*_[0-9]*/\1${major}_$minor/" {} +
+        -e "s/^\(#define REDLOCK_VERSION_PATCH\) .*/\1 $patch/" -e "s/^\(#define REDLOCK_VERSION\) \".*/\1 \"$new\"/" \
+        -e "s/^\(#define REDLOCK_ABI\) .*/\1 v${major}_$minor/" "$header"
     while IFS='|' read -r file before after; do
         [[ -f $file ]] || continue
         shown=$(shown_in "$file" "$new")

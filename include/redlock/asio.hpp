@@ -58,7 +58,7 @@
 
 #include "redlock/async.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace asio {
+namespace redlock { inline namespace REDLOCK_ABI { namespace asio {
 #ifdef REDLOCK_BOOST_ASIO
 inline namespace on_boost {
 namespace net = ::boost::asio;

@@ -14,7 +14,7 @@
 
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 /// How bad a finding is.
 enum class Severity : std::uint8_t {

@@ -19,7 +19,7 @@
 #include "redlock/detail/base/stop_token.hpp"
 #endif
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 /// The requirements on a lease clock. `later - earlier` is the elapsed time, rounded up if the clock is
 /// unsure, and negative if `later` is in fact earlier. So `now - end >= 0` means that `end` may have passed:

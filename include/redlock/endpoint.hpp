@@ -17,7 +17,7 @@
 #include "redlock/fwd.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 namespace detail {
 

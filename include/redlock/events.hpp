@@ -14,7 +14,7 @@
 
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 /// The base of all events. None contains a password, user name or Token; fencing tokens are not secret.
 struct Event {

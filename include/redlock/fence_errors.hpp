@@ -9,7 +9,7 @@
 #include "redlock/result.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 [[nodiscard]] inline Failure fenced_off(std::string_view resource, std::uint64_t token,
                                         const std::string& seen) {

@@ -17,7 +17,7 @@
 #include "redlock/fence_errors.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 namespace detail {
 

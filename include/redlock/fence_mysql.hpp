@@ -7,7 +7,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 /// MySQL and MariaDB statement that creates the fence table, unless the current database has one. It always
 /// needs CREATE, and it commits an open transaction. Safe to run from several sessions at once.

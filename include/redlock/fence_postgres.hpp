@@ -7,7 +7,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 /// PostgreSQL statement that creates the fence table, unless the search_path already has one. It needs a
 /// privilege only to create the table. Safe to run at any time, inside or outside a transaction, and from

@@ -14,7 +14,7 @@
 
 #include "redlock/fence_errors.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 /// Lua that fences a script on a Redis data node. Put it first, after the "#!lua" line if there is one. Pass
 /// the fence key, which stores the largest token, as the last key, and the token as the last argument; the

@@ -4,7 +4,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 namespace hiredis {
 class Transport;

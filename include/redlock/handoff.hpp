@@ -10,7 +10,7 @@
 
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 /// Carries a lock from Lock::detach() to Redlock::adopt(). It is a plain copyable value and owns nothing.
 ///

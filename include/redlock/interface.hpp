@@ -27,7 +27,7 @@
 #include "redlock/result.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 namespace detail {
 /// True if `lock` came from `locks` or is empty. Used by <redlock/asio.hpp>.

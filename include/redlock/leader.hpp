@@ -25,7 +25,7 @@
 #include "redlock/redlock.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 /// How long a candidate leads, and how soon a dead leader is replaced.
 struct LeaderOptions {

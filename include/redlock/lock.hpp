@@ -22,7 +22,7 @@
 #include "redlock/result.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 namespace detail {
 template <class Transport, class Clock>

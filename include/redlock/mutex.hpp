@@ -19,7 +19,7 @@
 #include "redlock/redlock.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 namespace detail {
 

@@ -11,7 +11,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 /// The health of one node, as reported by Redlock::nodes().
 struct NodeStatus {

@@ -10,7 +10,7 @@
 
 #include "redlock/events.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 /// The severity of a log line. docs/reference/events.md lists what each level logs.
 enum class Level : std::uint8_t {

@@ -25,7 +25,7 @@
 #include "redlock/events.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 /// The options of an OpenTelemetryObserver.
 struct OpenTelemetryOptions {

@@ -17,7 +17,7 @@
 #include "redlock/fwd.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 /// Means "no limit". As LockOptions::wait: wait until the lock is acquired or a stop is requested. Since 0.5.
 inline constexpr std::chrono::milliseconds endless = std::chrono::milliseconds::max();

@@ -15,7 +15,7 @@
 #include "redlock/redlock.hpp"
 #include "redlock/tls/options.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 /// Returns the options that we recommend for production. You may change any field. Since 0.6.
 /// - `quorum_timeout` and `close_timeout` are 1 s, so that calls ride out a lost packet or a slow disk.

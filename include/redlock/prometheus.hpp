@@ -28,7 +28,7 @@
 #include "redlock/events.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 /// Sets the labels of the metrics. Values that are not valid UTF-8 are hex-escaped.
 struct PrometheusOptions {

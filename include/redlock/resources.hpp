@@ -16,7 +16,7 @@
 #include "redlock/endpoint.hpp"
 #include "redlock/fwd.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 /// A resource, and whether a lock only reads it. Use a range of these if the modes are known only at run
 /// time.

@@ -19,7 +19,7 @@
 #include "redlock/detail/base/lifetime.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 /// The reason why an operation failed. docs/guide/errors.md has the same texts, and says what to do.
 enum class errc : std::uint8_t {
@@ -109,7 +109,7 @@ template <std::same_as<std::error_code> Code, std::same_as<errc> Errc>
 template <>
 struct std::is_error_code_enum<redlock::errc> : std::true_type {};
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 /// Describes how one node answered in one round, which is one request to all nodes.
 struct NodeReport {

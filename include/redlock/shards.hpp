@@ -17,7 +17,7 @@
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/redlock.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 /// One set of nodes. Resources are assigned to a shard by the shard's name, so keep the name if you replace
 /// its nodes.

@@ -29,7 +29,7 @@
 #include "redlock/detail/client/sync_waits.hpp"
 #include "redlock/detail/engine/turn.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 template detail::ClientInterface::Owner detail::make_client<>(std::unique_ptr<TransportBase>,
                                                               std::unique_ptr<const ClockBase>,

@@ -12,7 +12,7 @@
 
 #include "redlock/detail/base/recycler.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 template <class T = void>
 class Task;

@@ -26,7 +26,7 @@
 #include "redlock/detail/testing/socket_server.hpp"
 #include "redlock/redlock.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Returns the names that have keys on a node: the resources, or each permit.
 [[nodiscard]] inline std::vector<std::string> keys_of(const Resources& resources) {
@@ -42,7 +42,7 @@ namespace redlock { inline namespace v0_7 { namespace detail {
 
 }}}  // namespace redlock::detail
 
-namespace redlock { inline namespace v0_7 { namespace testing {
+namespace redlock { inline namespace REDLOCK_ABI { namespace testing {
 
 /// One of the Nodes. Thread-safe. Each function first lets the node run the requests that it has received,
 /// unless it hangs, and takes effect before it returns. In a forked child they throw std::logic_error.

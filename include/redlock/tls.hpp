@@ -10,7 +10,7 @@
 #include "redlock/tls/session.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 /// Creates the value for Options::tls, which is needed for rediss://, rediss+sentinel:// and
 /// rediss+cluster:// URIs.

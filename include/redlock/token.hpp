@@ -12,7 +12,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 /// The largest possible fencing token. Numbers up to this one are exact in Lua and JavaScript too.
 inline constexpr std::uint64_t fencing_token_max = (std::uint64_t{1} << 53U) - 1;

@@ -19,3 +19,6 @@
 #define REDLOCK_VERSION_MINOR 7
 #define REDLOCK_VERSION_PATCH 0
 #define REDLOCK_VERSION "0.7.0"
+
+/// The inline namespace of all names, so that two versions can coexist in one process.
+#define REDLOCK_ABI v0_7

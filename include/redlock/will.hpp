@@ -16,7 +16,7 @@
 #include "redlock/detail/will/names.hpp"
 #include "redlock/redlock.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 /// The options of will_in().
 struct WillOptions {

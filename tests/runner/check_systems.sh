@@ -13,12 +13,11 @@ leg_here() { echo here >>build/ran; }
 leg_other() { echo other >>build/ran && ${OTHER:-}; }
 END
 mkdir -p include/platform tests/compat
-echo 'inline namespace v0_1 {' >include/platform/linux.hpp
-touch include/lock.hpp
+touch include/platform/linux.hpp include/lock.hpp
 commit
 echo "0.1.0 $(git rev-parse --short HEAD) 1" >tests/compat/releases.txt
 
-sed -i s/v0_1/v0_2/ include/platform/linux.hpp
+echo more >include/lock.hpp
 runs here 0 && said 'left for --release: other'
 runs '' 1 --status && said '--release still needs other'
 OTHER=false runs other 1 --release

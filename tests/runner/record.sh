@@ -68,7 +68,7 @@ is_system_leg() { [[ " ${system_legs[*]:-} " == *" $1 "* ]]; }
 system_entry_of() { entry_of "$1" systems "$(hash_of contents_of systems)"; }
 
 # can_wait_for_release <part>: it tests another system, has not failed, and the systems' files are as in the last release
-# or the part's last pass. A new version changes every header, which does not count.
+# or the part's last pass.
 can_wait_for_release() {
     local commit paths changes
     is_system_leg "$1" && [[ ! -e $record/$1-failed ]] || return 1
@@ -76,7 +76,6 @@ can_wait_for_release() {
     read -r -d '' -a paths <<<"${reads[systems]}" || true
     commit=$(awk '/^[0-9]/ { last = $2 } END { print last }' tests/compat/releases.txt)
     changes=$(git diff -U0 "$commit" -- "${paths[@]}" 2>/dev/null) || return 1
-    changes=$(sed -E '/^[-+]/!d; /^(\+\+\+|---) /d; /inline namespace v[0-9]/d' <<<"$changes")
     [[ -z $changes && -z $(git ls-files --others --exclude-standard -- "${paths[@]}") ]]
 }
 

@@ -8,7 +8,7 @@
 #include "redlock/detail/base/hiredis.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace hiredis {
+namespace redlock { inline namespace REDLOCK_ABI { namespace hiredis {
 
 /// Frees what redisCommand() returns.
 struct FreeReply {

@@ -20,7 +20,7 @@
 #include "redlock/hiredis/api.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace hiredis {
+namespace redlock { inline namespace REDLOCK_ABI { namespace hiredis {
 
 /// Suppresses SIGPIPE on this thread while it lives. hiredis can raise that signal on a write. On macOS,
 /// set SO_NOSIGPIPE on the socket too; the calls below do that themselves.
@@ -28,7 +28,7 @@ using NoSigpipe = detail::NoSigpipe;
 
 }}}  // namespace redlock::hiredis
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Runs one command. Returns null if the connection failed.
 [[nodiscard]] inline hiredis::ReplyPtr ask(redisContext& connection,
@@ -132,7 +132,7 @@ template <class Body>
 
 }}}  // namespace redlock::detail
 
-namespace redlock { inline namespace v0_7 { namespace hiredis {
+namespace redlock { inline namespace REDLOCK_ABI { namespace hiredis {
 
 /// Runs one command, such as {"SET", key, value}, unless the fencing token is stale, and returns its reply.
 /// The command's first argument is its key. `fence` is the key, on the same node, that stores the largest

@@ -7,7 +7,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 /// A version of the TLS protocol.
 enum class TlsVersion : std::uint8_t { tls_1_2, tls_1_3 };

@@ -13,7 +13,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 /// The period in which a certificate is valid. For a chain, that of the certificate that expires first.
 struct CertificateDates {

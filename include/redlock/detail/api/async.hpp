@@ -9,7 +9,7 @@
 #include "redlock/detail/api/client_interface.hpp"
 #include "redlock/detail/api/redlock.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 template <class Transport, class Clock>
 auto BasicRedlock<Transport, Clock>::async_try_lock(const Resources& resources, std::chrono::milliseconds ttl,

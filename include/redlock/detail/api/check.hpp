@@ -15,7 +15,7 @@
 #include "redlock/detail/base/inline.hpp"
 #include "redlock/detail/base/times.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 [[nodiscard]] inline std::string json_of(std::string_view text) {
     std::string json = "\"";
@@ -119,7 +119,7 @@ REDLOCK_INLINE std::string causes_among(const std::vector<Finding>& findings, co
 
 }}}  // namespace redlock::detail
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 REDLOCK_INLINE std::string to_string(const CheckReport& report) {
     std::string text;

@@ -9,7 +9,7 @@
 #include "redlock/detail/base/ignore_exceptions.hpp"
 #include "redlock/events.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 class CombinedObserver : public Observer {
    public:

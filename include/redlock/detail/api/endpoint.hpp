@@ -16,7 +16,7 @@
 #include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/uri.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 REDLOCK_INLINE std::string Endpoint::display() const {
     const bool is_socket = scheme_ == Scheme::unix_socket;

@@ -7,7 +7,7 @@
 
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Selects our formatters. They name no type, so a program's own formatter is more specialized, and wins.
 template <class T, class Char>

@@ -21,7 +21,7 @@
 #include "redlock/lock.hpp"
 #include "redlock/resources.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 template <class Transport, class Clock>
 BasicLock<Transport, Clock>::BasicLock() noexcept = default;

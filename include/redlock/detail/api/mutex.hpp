@@ -24,7 +24,7 @@
 #include "redlock/detail/lock/mutex_holders.hpp"
 #include "redlock/mutex.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 namespace detail {
 

@@ -19,7 +19,7 @@
 #include "redlock/detail/base/times.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 namespace detail {
 

@@ -10,7 +10,7 @@
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/inline.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 namespace detail {
 

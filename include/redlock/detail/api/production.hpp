@@ -20,7 +20,7 @@
 #include "redlock/observer.hpp"
 #include "redlock/production.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 namespace detail {
 

@@ -15,7 +15,7 @@
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/interface.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 namespace detail {
 

@@ -14,7 +14,7 @@
 #include "redlock/detail/base/inline.hpp"
 #include "redlock/detail/base/times.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 namespace detail {
 

@@ -14,7 +14,7 @@
 
 #include "redlock/detail/nodes/transport.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 template <class T>
 class TransportOf final : public TransportBase {

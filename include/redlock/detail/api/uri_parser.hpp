@@ -18,7 +18,7 @@
 #include "redlock/detail/base/uri.hpp"
 #include "redlock/detail/platform/socket_path.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Returns why a cluster URI cannot have this tag, or an empty string.
 [[nodiscard]] inline std::string_view problem_with_tag(std::string_view tag) noexcept {

@@ -19,7 +19,7 @@
 #include "redlock/detail/will/report.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Executes the wills of dead processes, and returns the result for each. It ignores a file if `skips(path)`.
 template <class Skips>

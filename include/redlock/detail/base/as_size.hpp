@@ -7,7 +7,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// The number must fit. This is a template, or g++ would warn of a useless cast if both types are the same.
 template <class Size = std::size_t, std::unsigned_integral Number>

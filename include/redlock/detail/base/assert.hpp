@@ -28,7 +28,7 @@
     (::redlock::detail::on_mark != nullptr && (condition) ? ::redlock::detail::on_mark(name) \
                                                           : static_cast<void>(0))
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Only the simulators set it, and they have one thread.
 inline void (*on_mark)(const char* name) = nullptr;

@@ -11,7 +11,7 @@
 
 #include "redlock/detail/base/time_point.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Thread-safe.
 class ClockBase {

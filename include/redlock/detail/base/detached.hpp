@@ -13,7 +13,7 @@
 #include "redlock/detail/base/module_pin.hpp"
 #include "redlock/detail/base/threads.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// The detached threads of one shared library. Each has a *joiner*, a thread that joins it and then the
 /// joiner that ended before. So the last joiner knows that no other thread is in our code. Thread-safe.

@@ -7,7 +7,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Removes the first field and its separator from `text`, and returns that field.
 constexpr std::string_view take_field(std::string_view& text, char separator) noexcept {

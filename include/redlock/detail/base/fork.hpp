@@ -9,7 +9,9 @@
 #include <atomic>
 #include <cstddef>
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+#include "redlock/version.hpp"
+
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Remembers the process that created it. A check costs one load, because the kernel wipes a page in a forked
 /// child (MADV_WIPEONFORK, Linux 4.14). getpid(), the fallback, costs a system call on every operation.

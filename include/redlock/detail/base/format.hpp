@@ -11,7 +11,9 @@
 #include <string>
 #include <string_view>
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+#include "redlock/version.hpp"
+
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Returns at most `longest` bytes, without splitting a UTF-8 character.
 [[nodiscard]] inline std::string_view cut_to(std::string_view text, std::size_t longest) noexcept {

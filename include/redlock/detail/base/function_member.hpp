@@ -17,7 +17,7 @@
 
 #if !defined(_GLIBCXX_RELEASE)
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 template <class Function>
 using FunctionMember = Function;
 }}}  // namespace redlock::detail
@@ -25,7 +25,7 @@ using FunctionMember = Function;
 #elif _GLIBCXX_RELEASE >= 16
 
 // The standard keeps the copy empty for every specialization of std::function, so we add one.
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 template <class Function>
 using FunctionMember = std::function<Member<Function>>;
 }}}  // namespace redlock::detail
@@ -59,7 +59,7 @@ class std::function<redlock::detail::Member<Function>> : public redlock::detail:
 // A template over std::function<Signature> would deduce the wrong signature from the specialization above,
 // and programs for libstdc++ before 16 may rely on that deduction. So we specialize the internal test for
 // emptiness instead, which no longer changes in those versions.
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 template <class Function>
 using FunctionMember = Member<Function>;
 }}}  // namespace redlock::detail

@@ -10,7 +10,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Wraps an option member to work around two g++ 12 bugs with brace-initialized options. At -O3 it warns that
 /// an inlined std::function destructor uses uninitialized memory. Inside a co_await expression it copies

@@ -8,7 +8,7 @@
 
 #include "redlock/detail/base/time_point.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Exponential back-off. The caller counts the steps, and adds jitter if it needs any.
 struct GrowingDelay {

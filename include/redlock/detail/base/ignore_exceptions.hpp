@@ -4,7 +4,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 template <class Function>
 void ignore_exceptions(const Function& function) noexcept {

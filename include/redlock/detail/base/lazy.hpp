@@ -6,7 +6,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// `template <class = Lazy>` stands before each coroutine, or its class, and before whatever calls it.
 /// Nothing depends on the parameter, so read `Algorithm<>` as a plain class.

@@ -5,7 +5,7 @@
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Links items through their members `previous` and `next`. It does not own them.
 template <class T>

@@ -9,7 +9,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 template <class Range, class Predicate>
 [[nodiscard]] constexpr bool any_of(const Range& items, const Predicate& matches) {

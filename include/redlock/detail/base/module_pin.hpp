@@ -17,7 +17,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 struct ThisModule {
     /// Is null if there is nothing to pin: in the main program, and once the library is being unloaded.

@@ -14,7 +14,7 @@
 #include "redlock/detail/base/small_vector.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Lends condition variables. A thread cannot park on one of its own: the notifier may still be using it
 /// after the parked call has returned. The owner's mutex guards the lot.

@@ -10,6 +10,8 @@
 #include <new>
 #include <utility>
 
+#include "redlock/version.hpp"
+
 #if defined(__SANITIZE_ADDRESS__)
 #define REDLOCK_SANITIZES_ADDRESSES true
 #elif defined(__has_feature)
@@ -18,7 +20,7 @@
 #endif
 #endif
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// While a Recycler exists, its thread keeps the blocks that it frees and hands them out again. It must be a
 /// local variable of a plain function, so nothing is left behind when the thread returns from the library.

@@ -12,7 +12,7 @@
 
 #include "redlock/detail/base/recycler.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// The base class of everything that a Ref owns.
 class Counted : public Recycled {

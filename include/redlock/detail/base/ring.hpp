@@ -8,7 +8,7 @@
 
 #include "redlock/detail/base/assert.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// A ring buffer that doubles when it is full. std::deque would keep allocating and freeing blocks.
 template <class T>

@@ -11,7 +11,7 @@
 
 #include "redlock/detail/base/format.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Finds a secret in every form in which servers echo an argument: verbatim, with unprintable characters
 /// replaced, escaped, or truncated.

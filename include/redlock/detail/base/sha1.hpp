@@ -8,7 +8,9 @@
 #include <cstdint>
 #include <string_view>
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+#include "redlock/version.hpp"
+
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Processes one 64-byte block (FIPS 180-4).
 inline void sha1_block(std::array<std::uint32_t, 5>& state, const std::array<std::uint8_t, 64>& block) {

@@ -8,7 +8,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// On resume, the system sets its wall clock forward, so each forward step counts as sleep. A backward step
 /// is cancelled out, or it would prolong every delay and hide the next sleep. Thread-safe; never blocks.

@@ -12,7 +12,9 @@
 #include <type_traits>
 #include <utility>
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+#include "redlock/version.hpp"
+
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Returns `i`. A span checks it, if the standard library's assertions are on.
 [[nodiscard]] inline std::size_t checked_index(std::size_t i, const void* items, std::size_t size) noexcept {

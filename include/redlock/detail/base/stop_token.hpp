@@ -7,7 +7,8 @@
 #include "redlock/version.hpp"
 
 #if defined(_LIBCPP_VERSION) && !defined(__cpp_lib_jthread) && __cplusplus >= 202002L
-namespace redlock { inline namespace v0_7 {  // clang reads one token ahead, which must not be the #include
+// clang reads one token ahead, which must not be the #include, so the assertion has a namespace.
+namespace redlock { inline namespace REDLOCK_ABI {
 static_assert(false,
               "redlock needs std::stop_token: use libc++ 20 or later, or add -fexperimental-library for "
               "libc++ 18 and 19");

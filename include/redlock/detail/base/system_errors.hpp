@@ -11,7 +11,7 @@
 
 #include "redlock/detail/base/format.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Returns a remark on the limit that the error stands for, or an empty text.
 [[nodiscard]] inline const char* limit_behind(int error) noexcept {

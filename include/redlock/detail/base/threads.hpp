@@ -14,7 +14,7 @@
 
 #include "redlock/detail/base/system_errors.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Blocks signals for its lifetime. Threads started meanwhile inherit the mask, so the application's handlers
 /// run only on its own threads. A thread still receives the signals that it causes itself, such as faults.

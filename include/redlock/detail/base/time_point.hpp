@@ -9,7 +9,7 @@
 
 #include "redlock/clock.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Has two readings, like a time point of LeaseClock, and has passed once either has. The difference of two
 /// points is the larger of the two differences, so `a - b` is not `-(b - a)`. A user's clock may also

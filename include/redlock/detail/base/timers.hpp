@@ -12,7 +12,7 @@
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// The base of everything that is due at a point in time.
 struct Timer : Counted {

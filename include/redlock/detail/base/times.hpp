@@ -9,7 +9,7 @@
 
 #include "redlock/detail/base/format.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Formats a clock offset: "+61.0 s", "-0.3 s", "+25 ms".
 [[nodiscard]] inline std::string signed_time(std::chrono::microseconds time) {

@@ -6,7 +6,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail::tls_fault {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail::tls_fault {
 
 inline constexpr std::string_view plain_server = "a plain server?";
 inline constexpr std::string_view plain_client = "it wants TLS: rediss://";

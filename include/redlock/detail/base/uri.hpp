@@ -9,7 +9,7 @@
 
 #include "redlock/detail/base/format.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 inline void to_lower(std::string& text) noexcept {
     for (char& c : text) {

@@ -25,7 +25,7 @@
 #include "redlock/task.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Our own owner appears in full, even if its tokens have a short form.
 [[nodiscard]] inline std::string shown_owner(std::string_view in_token, const Options& options) {

@@ -13,7 +13,7 @@
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/check/questions.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Returns an ACL pattern that matches `key` and is safe to type. A space would start a new ACL rule.
 [[nodiscard]] inline std::string acl_pattern_of(std::string_view key) {

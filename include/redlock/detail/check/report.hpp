@@ -26,7 +26,7 @@
 #include "redlock/options.hpp"
 #include "redlock/tls/session.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Returns true if fewer than a quorum of nodes can vote on acquisitions.
 [[nodiscard]] inline bool is_quorum_lost(const std::vector<NodeFacts>& all) {

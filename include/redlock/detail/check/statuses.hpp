@@ -14,7 +14,7 @@
 #include "redlock/result.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// `ballot` is the node's answer to TIME. Only the driver may call this.
 [[nodiscard]] inline NodeStatus status_of(Scheduler& scheduler, std::size_t i, const Ballot& ballot) {

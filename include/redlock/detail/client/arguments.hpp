@@ -25,7 +25,7 @@
 #include "redlock/result.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 [[nodiscard]] inline Failure invalid(std::string what) {
     return Failure{errc::invalid_argument, std::move(what)};

@@ -9,7 +9,7 @@
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 class WorkQueue;
 

@@ -23,7 +23,7 @@
 #include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/renewal/renewer.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Runs the renewer when a lease is due, and finishes what callers have left unfinished. The engine treats it
 /// like any other waiting caller. The thread starts when it first has work. It leaves user code to

@@ -6,7 +6,7 @@
 #include "redlock/detail/client/locker.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Client implements this interface with threads, and the simulators without. Thread-safe.
 class CallHost {

@@ -18,7 +18,7 @@
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/threads.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// A thread pool that grows up to `threads_max`, so that no callback waits for others longer than
 /// `serial_time`. Idle threads exit. Each thread shares ownership of the pool, so a callback may outlive its

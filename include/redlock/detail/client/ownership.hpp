@@ -7,7 +7,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// True while this thread is in drop_without_waiting(). The deleter reads it, because it takes no flag.
 [[nodiscard]] inline bool& must_not_wait() noexcept {

@@ -5,7 +5,7 @@
 #include "redlock/detail/base/inline.hpp"
 #include "redlock/detail/client/async_call.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 REDLOCK_INLINE SyncWaits& sync_waits_here() noexcept {
     thread_local SyncWaits waits;

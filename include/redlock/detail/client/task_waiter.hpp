@@ -20,7 +20,7 @@
 #include "redlock/detail/client/async_call.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// A Redlock for the waiting thread to drive.
 struct Drivable {

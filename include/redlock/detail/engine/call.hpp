@@ -19,7 +19,7 @@
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Runs user code outside the engine, so that the code may call the library. The thread that runs it is not
 /// the driver meanwhile.

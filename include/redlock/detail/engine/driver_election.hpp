@@ -17,7 +17,7 @@
 #include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/engine/call.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Elects the driver, parks the other callers, and queues the callbacks that they may run. The engine's mutex
 /// guards it, unless a comment says otherwise.

@@ -7,7 +7,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Locker forwards these events to the waiters and to NodeWatch, and Client forwards them to its background
 /// thread. The caller holds no mutex. By default an event is ignored.

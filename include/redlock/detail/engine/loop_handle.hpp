@@ -8,7 +8,7 @@
 
 #include "redlock/detail/nodes/transport.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// The engine's mutex guards it.
 class LoopHandle {

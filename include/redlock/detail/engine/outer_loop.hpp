@@ -13,7 +13,7 @@
 #include "redlock/detail/engine/engine.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// The part of the engine that only an event loop calls. Thread-safe.
 template <class = Lazy>

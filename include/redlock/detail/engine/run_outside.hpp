@@ -14,7 +14,7 @@
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// `co_await RunOutside{engine, call, work}` runs `work` outside the engine, on the call's own thread or its
 /// executor, and resumes on the driver. It rethrows what `work` throws. Without a call, `work` runs at once.

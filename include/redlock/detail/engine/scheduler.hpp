@@ -34,7 +34,7 @@
 #include "redlock/options.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 class Scheduler : protected TransportEvents, private NodesEvents {
    public:

@@ -15,7 +15,7 @@
 #include "redlock/detail/engine/window.hpp"
 #include "redlock/detail/nodes/round.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// A call's permission to send. `co_await slot` gives Verdict::success once the call has it, and the
 /// destructor frees it. A blocking call needs no permission, and does not suspend.

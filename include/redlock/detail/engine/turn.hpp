@@ -17,7 +17,7 @@
 #include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/nodes/closing.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 REDLOCK_INLINE Engine::Engine(const Context& context, EngineEvents& events) : Scheduler{context, events} {}
 

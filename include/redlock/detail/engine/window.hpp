@@ -18,7 +18,7 @@
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/backlog_shares.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Each lane has its own limit, its *width*, so that work for one slow node takes no room from other work.
 enum class Lane : std::uint8_t { renewals, calls, extensions, repairs };

@@ -12,7 +12,7 @@
 #include "redlock/detail/nodes/nodes.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// After a split vote all clients ask the same node first, so that only one of them gets further.
 class ArbiterChoice {

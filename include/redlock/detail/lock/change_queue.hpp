@@ -14,7 +14,7 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/nodes/round.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// An extension, a confirmation or a share() that wants to run.
 struct Change {

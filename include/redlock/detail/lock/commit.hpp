@@ -13,7 +13,7 @@
 #include "redlock/task.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Returns true if a quorum has said yes, but has not agreed on the fencing tokens.
 [[nodiscard]] inline bool needs_commit(Verdict verdict, const LockSpec& spec, const Fences& agreed) noexcept {

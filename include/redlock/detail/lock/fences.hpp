@@ -14,7 +14,7 @@
 #include "redlock/detail/protocol/reply.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Holds one number per resource, in the spec's order, or none without fencing. If an acquire reserves
 /// several numbers for a resource, this holds the last one.

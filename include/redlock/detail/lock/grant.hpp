@@ -16,7 +16,7 @@
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 using FailurePtr = Ref<const CountedValue<Failure>>;
 

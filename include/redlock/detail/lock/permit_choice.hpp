@@ -10,7 +10,7 @@
 #include "redlock/detail/protocol/reply.hpp"
 #include "redlock/detail/protocol/vacancies.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Decides from the votes alone.
 class PermitChoice {

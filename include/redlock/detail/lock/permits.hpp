@@ -28,7 +28,7 @@
 #include "redlock/result.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Returns the spec for one permit of a pool.
 [[nodiscard]] inline LockSpecPtr permit_spec(const LockSpecPtr& pool, std::size_t number) {

@@ -21,7 +21,7 @@
 #include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/detail/protocol/vacancies.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// A permit *seems free* if no call of this process holds it or asks for it, and the nodes have not said that
 /// it is taken. That only guides the choice: the nodes decide. Thread-safe.

@@ -16,7 +16,7 @@
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/lock_spec.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Says who has denied an attempt for which resources.
 struct DeniedAttempt {

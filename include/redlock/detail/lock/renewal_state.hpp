@@ -15,7 +15,7 @@
 #include "redlock/detail/base/timers.hpp"
 #include "redlock/fwd.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// The ttl that the renewer asks for, and the time that the validity must not pass.
 struct Renewal {

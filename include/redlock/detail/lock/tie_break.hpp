@@ -12,7 +12,7 @@
 #include "redlock/detail/protocol/reply.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// The pause grows with the time that the tie-break has taken, so a long node_timeout costs few probes.
 [[nodiscard]] inline std::chrono::nanoseconds tie_break_pause(std::chrono::nanoseconds elapsed,

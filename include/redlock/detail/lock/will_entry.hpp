@@ -13,7 +13,7 @@
 #include "redlock/events.hpp"
 #include "redlock/fwd.hpp"
 
-namespace redlock { inline namespace v0_7 {
+namespace redlock { inline namespace REDLOCK_ABI {
 
 namespace detail {
 

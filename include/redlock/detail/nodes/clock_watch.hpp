@@ -15,7 +15,7 @@
 #include "redlock/detail/base/times.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 struct ClockJump {
     std::chrono::microseconds by{0};  ///< the midpoint of the possible range; negative if it went back

@@ -10,7 +10,7 @@
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Driver only.
 class Closing {

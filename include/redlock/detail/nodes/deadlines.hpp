@@ -23,7 +23,7 @@
 #include "redlock/detail/nodes/slow_quorum.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 class Deadlines {
    public:

@@ -19,7 +19,7 @@
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Returns a number that identifies a server process, or 0 if it gave no run_id.
 [[nodiscard]] inline std::uint64_t server_of(std::string_view run_id) noexcept {

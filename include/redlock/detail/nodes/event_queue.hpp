@@ -25,7 +25,7 @@
 #include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/events.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 [[nodiscard]] inline std::chrono::microseconds in_us(std::chrono::nanoseconds time) noexcept {
     return std::chrono::duration_cast<std::chrono::microseconds>(time);

@@ -12,7 +12,7 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Numbers a node's confirmations of keys. If the node is *suspected* of having lost data, all its earlier
 /// confirmations stop counting (R64).

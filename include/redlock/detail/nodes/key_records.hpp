@@ -16,7 +16,7 @@
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// How long a round waited for the answer that decided it. The AdmissionWindow learns from that (R53).
 struct Latency {

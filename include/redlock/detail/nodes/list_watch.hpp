@@ -27,7 +27,7 @@
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// An announcement outlives every key that we asked the node to set. If a request's keys would outlive the
 /// current announcement, a new one follows in the same write. So a client that takes no locks announces

@@ -8,7 +8,7 @@
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/protocol/command.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// A server's version shows that it has the command, but not that our ACL or a proxy allows it. So the first
 /// simple release on each connection uses the script, and the command follows as a trial that deletes

@@ -17,7 +17,7 @@
 #include "redlock/detail/base/times.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// A connected node. Clients may spell its URI differently, and a restart changes its run ID, so two nodes
 /// count as the same if either hash matches.

@@ -7,7 +7,7 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/nodes/round.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Scheduler implements it. Driver only.
 struct NodesEvents {

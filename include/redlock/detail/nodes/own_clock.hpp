@@ -21,7 +21,7 @@
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/events.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// A wall clock that differs from a quorum's by more than half the fence_ttl.
 struct WrongClock {

@@ -9,7 +9,7 @@
 
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Returns true if the user has set no timeout. A node_timeout that equals the default counts as not set. So
 /// on far nodes, a slightly larger node_timeout can make a round's timeout shorter.

@@ -13,7 +13,7 @@
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// How much of its limit a round may use while it lacks the answers of a quorum.
 enum class Allowance : std::uint8_t {

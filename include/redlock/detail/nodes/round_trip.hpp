@@ -8,7 +8,7 @@
 
 #include "redlock/detail/base/time_point.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// A node's best recent round trip. The value falls at once. It rises only after several slower round trips
 /// that do not overlap, so a stall counts once, however many requests it delays.

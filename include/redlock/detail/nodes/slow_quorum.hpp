@@ -15,7 +15,7 @@
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/events.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Tracks one late round at a time, until a quorum has answered that round or no longer can. Driver only,
 /// except for round_trip().

@@ -10,7 +10,7 @@
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// In quarantine, neither a grant nor "there is no such key" counts (R25).
 inline void apply_quarantine(const Round& round, const Eligibility& eligibility, const ClockBase& clock,

@@ -10,7 +10,7 @@
 
 #include "redlock/detail/base/system_errors.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Returns the result of a system call. If it is negative, throws std::system_error with the text `what`.
 inline int checked(int result, const char* what) {

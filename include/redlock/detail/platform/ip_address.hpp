@@ -10,7 +10,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Returns true if inet_pton(3) accepts `text` as an IPv4 or IPv6 address.
 [[nodiscard]] inline bool is_ip_address(const std::string& text) noexcept {

@@ -21,7 +21,7 @@
 #include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/platform/descriptor.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail { namespace on_linux {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail { namespace on_linux {
 
 /// If time_t has 32 bits, the result is capped at 68 years.
 [[nodiscard]] inline timespec timespec_of(std::chrono::nanoseconds time) noexcept {

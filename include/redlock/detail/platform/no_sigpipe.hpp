@@ -10,7 +10,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Suppresses SIGPIPE on this thread while it exists. The sigset functions have no `::`: they may be macros.
 class NoSigpipe {

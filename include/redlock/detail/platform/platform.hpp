@@ -8,7 +8,7 @@
 
 #include "redlock/detail/platform/linux.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 namespace platform = on_linux;
 }}}  // namespace redlock::detail
 
@@ -16,7 +16,7 @@ namespace platform = on_linux;
 
 #include "redlock/detail/platform/posix.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 namespace platform = on_posix;
 }}}  // namespace redlock::detail
 

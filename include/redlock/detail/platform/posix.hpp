@@ -22,7 +22,7 @@
 #include "redlock/detail/base/threads.hpp"
 #include "redlock/detail/platform/descriptor.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail { namespace on_posix {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail { namespace on_posix {
 
 /// poll() counts whole milliseconds, so this may return up to 1 ms late.
 inline void wait(std::vector<pollfd>& watched, std::optional<std::chrono::nanoseconds> timeout) noexcept {

@@ -8,7 +8,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// In bytes: 107 on Linux, 103 on macOS and FreeBSD.
 inline constexpr std::size_t longest_socket_path = sizeof(sockaddr_un::sun_path) - 1;

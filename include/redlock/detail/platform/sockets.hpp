@@ -11,7 +11,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Like ::send(), but never raises SIGPIPE.
 [[nodiscard]] inline ssize_t send_to(int socket, std::string_view bytes) noexcept {

@@ -4,7 +4,9 @@
 
 #include <cstddef>
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+#include "redlock/version.hpp"
+
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// The shares are limits that overlap, and add up to more than the whole. Node enforces the backlog itself.
 struct BacklogShares {

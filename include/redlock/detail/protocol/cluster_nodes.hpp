@@ -13,7 +13,7 @@
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/hash.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// One line: id ip:port@bus[,hostname[,…]] flags master ping pong config-epoch link slots…
 class ClusterMember {

@@ -22,7 +22,7 @@
 #include "redlock/detail/protocol/request_writer.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// One request, the same for every node.
 class Command {

@@ -6,7 +6,9 @@
 #include <chrono>
 #include <cstdint>
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+#include "redlock/version.hpp"
+
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// A counter outlives its lease by this much, so that the order of a script's writes does not matter.
 /// lua::set_counter has the same number.

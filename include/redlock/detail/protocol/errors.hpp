@@ -12,7 +12,7 @@
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Returns true if the error's first word is one of these codes. For errors from scripts, use has_code().
 [[nodiscard]] inline bool begins_with_any(std::string_view error,

@@ -13,7 +13,7 @@
 #include "redlock/detail/protocol/scripts.hpp"
 #include "redlock/detail/protocol/watch_script.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 inline constexpr std::array<const Script*, 20> every_script{
     &acquire_script,       &fenced_acquire_script, &adopt_script,  &commit_script,       &extend_script,

@@ -8,7 +8,9 @@
 
 #include <string_view>
 
-namespace redlock { inline namespace v0_7 { namespace detail { namespace fast_path {
+#include "redlock/version.hpp"
+
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail { namespace fast_path {
 
 // An acquire's fast path has three parts. The second is shared as text, because a Lua function costs more.
 

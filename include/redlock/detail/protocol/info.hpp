@@ -8,7 +8,7 @@
 
 #include "redlock/detail/base/format.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Returns the value of the line "name:value", or an empty string.
 [[nodiscard]] inline std::string_view info_field(std::string_view info, std::string_view name) noexcept {

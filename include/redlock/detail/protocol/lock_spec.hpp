@@ -16,7 +16,7 @@
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/fwd.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Returns the pieces of a key in the same hash slot as the resource. If the resource has a hash tag ('{…}'),
 /// the first one decides the slot. No two resources get the same key.

@@ -7,7 +7,9 @@
 #include <cstdint>
 #include <string_view>
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+#include "redlock/version.hpp"
+
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// A Lua script, and its index in `every_script`. text_of() joins its parts.
 struct Script {

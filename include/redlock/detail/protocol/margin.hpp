@@ -8,7 +8,7 @@
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Returns the longest margin that a healthy renewed lock never reaches. Its renewal is sent when two thirds
 /// of the validity are left, and needs time for the answers.

@@ -7,7 +7,7 @@
 
 #include "redlock/detail/base/format.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Returns the key `name`, "since" or "lists". In a cluster it is in the slot of the tag.
 [[nodiscard]] inline std::string meta_key(std::string_view tag, std::string_view prefix,

@@ -18,7 +18,7 @@
 #include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// A waiter's number is serial + serial_numbers * (the head start that it asks for, in ms). Versions 0.2 to
 /// 0.4 write only the serial number, and treat the numbers of other waiters as text.

@@ -10,7 +10,7 @@
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/protocol/info.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 struct Product {
     enum class Kind : std::uint8_t { redis, valkey, dragonfly, garnet, kvrocks };

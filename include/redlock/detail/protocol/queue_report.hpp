@@ -16,7 +16,7 @@
 #include "redlock/detail/protocol/vacancies.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 struct QueueReport {
     std::chrono::nanoseconds free_in{0};  ///< the time until a quorum is free, unless the holder extends

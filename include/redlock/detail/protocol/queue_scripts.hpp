@@ -6,7 +6,7 @@
 
 #include "redlock/detail/protocol/lua.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// KEYS: resources, then their queues. ARGV: "channel number", when the waiter began to wait, the queue's
 /// ttl, and the modes if the waiter reads any resource. Returns 0 if the waiter could take all resources, so

@@ -11,7 +11,7 @@
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Returns a majority of the configured nodes, so any two quorums share a node.
 [[nodiscard]] constexpr std::size_t quorum_of(std::size_t node_count) noexcept { return node_count / 2 + 1; }

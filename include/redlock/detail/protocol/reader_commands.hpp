@@ -14,7 +14,7 @@
 #include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// The start of the wait for a call that is in no queue. Every waiting writer began earlier.
 inline constexpr std::int64_t never_waited = fencing_token_max;

@@ -14,7 +14,7 @@
 #include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/protocol/lock_spec.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Counts the arguments, and remembers which are secret.
 class RequestWriter {

@@ -8,7 +8,7 @@
 #include "redlock/detail/protocol/fast_paths.hpp"
 #include "redlock/detail/protocol/lua.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 // Each script runs atomically on its node. Unless noted, KEYS are the resources, followed (with fencing) by
 // their counters in the same order; ARGV[1] is the token; and a script changes all its resources or none.

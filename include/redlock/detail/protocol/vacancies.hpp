@@ -17,7 +17,7 @@
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Writes the start of an EVALSHA. Its keys are the pool's first `permits` permits, the counters of the
 /// `counted` permits and, if `with_queue`, the pool's queue.

@@ -7,7 +7,7 @@
 #include "redlock/detail/protocol/lua.hpp"
 #include "redlock/detail/protocol/reader_scripts.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// KEYS: one resource, and its set of readers if it is read. ARGV: token, mode. Returns 1 if the token holds
 /// the resource, and 0 otherwise. The script writes nothing, so it costs the node no fsync.

@@ -20,7 +20,7 @@
 #include "redlock/detail/base/uri.hpp"
 #include "redlock/detail/settings/input.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail::settings {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail::settings {
 
 [[nodiscard]] inline std::optional<double> seconds_per(std::string_view unit) {
     constexpr std::array<std::pair<std::string_view, double>, 6> units{{

@@ -27,7 +27,7 @@
 #include "redlock/options.hpp"
 #include "redlock/tls/options.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail::settings {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail::settings {
 
 /// Returns "host:pid", for Options::owner.
 [[nodiscard]] inline std::string owner_of_this_process() {

@@ -20,7 +20,7 @@
 #include "redlock/detail/base/system_errors.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail::settings {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail::settings {
 
 inline constexpr std::size_t npos = std::string_view::npos;
 inline constexpr std::size_t file_size_max = 1U << 20U;

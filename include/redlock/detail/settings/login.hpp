@@ -26,7 +26,7 @@
 #include "redlock/events.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail::settings {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail::settings {
 
 /// Returns true if the text has a server's reply to a wrong or missing password.
 [[nodiscard]] inline bool is_refused_login(std::string_view text) {

@@ -15,7 +15,7 @@
 #include "redlock/detail/settings/input.hpp"
 #include "redlock/endpoint.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail::settings {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail::settings {
 
 inline constexpr std::size_t nodes_max = 1000;
 inline constexpr std::string_view decimal_digits = "0123456789";

@@ -14,7 +14,7 @@
 #include "redlock/endpoint.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail::settings {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail::settings {
 
 using Readings = std::vector<Credentials>;
 

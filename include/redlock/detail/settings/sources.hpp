@@ -14,7 +14,7 @@
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/settings/input.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail::settings {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail::settings {
 
 /// Returns an empty string if the variable is not set, or if the program has more rights than whoever set it.
 [[nodiscard]] inline std::string variable(const std::string& name) {

@@ -14,7 +14,7 @@
 #include "redlock/detail/protocol/notices.hpp"
 #include "redlock/detail/testing/model_store.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 class ModelChannels {
    public:

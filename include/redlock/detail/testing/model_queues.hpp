@@ -17,7 +17,7 @@
 #include "redlock/detail/testing/model_store.hpp"
 #include "redlock/detail/testing/resp.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Runs one call of a queue script.
 class ModelQueues {

@@ -19,7 +19,7 @@
 #include "redlock/detail/testing/model_redis.hpp"
 #include "redlock/detail/testing/resp.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Not thread-safe. Every function takes effect at the time of the last set_time().
 class ModelServer {

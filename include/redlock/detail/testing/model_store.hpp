@@ -18,7 +18,7 @@
 #include "redlock/detail/protocol/lua.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 class ModelStore {
    public:

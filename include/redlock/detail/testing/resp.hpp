@@ -13,7 +13,7 @@
 
 #include "redlock/detail/protocol/reply.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 struct ModelReply {
     using Kind = Reply::Kind;

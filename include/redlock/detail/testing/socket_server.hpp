@@ -29,7 +29,7 @@
 #include "redlock/detail/platform/sockets.hpp"
 #include "redlock/detail/testing/model_server.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Runs a thread of its own. Other threads must make all calls through use().
 class SocketServer {

@@ -25,7 +25,7 @@
 #error "redlock/tls.hpp needs OpenSSL 3.0 or later"
 #endif
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 struct FreeOpenssl {
     void operator()(SSL_CTX* context) const noexcept { SSL_CTX_free(context); }

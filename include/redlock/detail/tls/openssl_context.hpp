@@ -36,7 +36,7 @@
 #include "redlock/tls/options.hpp"
 #include "redlock/tls/session.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Identifies one version of a file. Replacing or writing the file changes it.
 struct FileState {

@@ -20,7 +20,7 @@
 #include "redlock/endpoint.hpp"
 #include "redlock/tls/session.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// The DNS name or IP address that a certificate must have.
 class PeerName {

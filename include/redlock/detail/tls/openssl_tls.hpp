@@ -24,7 +24,7 @@
 #include "redlock/tls/options.hpp"
 #include "redlock/tls/session.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 class OpensslTls final : public Tls {
    public:

@@ -11,7 +11,7 @@
 
 #include "redlock/detail/base/format.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Returns the length of the leading components of `path` that exist.
 [[nodiscard]] inline std::size_t existing_length(const std::string& path) {

@@ -11,7 +11,7 @@
 #include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/platform/platform.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 using platform::WakeUp;
 

@@ -8,7 +8,7 @@
 
 #include "redlock/detail/base/growing_delay.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Doubles the reconnect delay with each failure, with jitter, until a request is answered (R22).
 class Backoff {

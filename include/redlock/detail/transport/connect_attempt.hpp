@@ -27,7 +27,7 @@
 #include "redlock/endpoint.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Asks the seeds for the master first, if the node has any. Ends as `ready` or `failed` within
 /// connect_timeout. If an address fails, the next one is tried at once. Each address gets a share of the

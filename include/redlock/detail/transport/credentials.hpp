@@ -22,7 +22,7 @@
 #include "redlock/endpoint.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// The result of one call of Options::credentials.
 struct CredentialsAnswer {

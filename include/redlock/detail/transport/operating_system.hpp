@@ -31,7 +31,7 @@
 #include "redlock/endpoint.hpp"
 #include "redlock/hiredis/api.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Creates the OuterHandle on first use.
 class OuterHandleSlot {

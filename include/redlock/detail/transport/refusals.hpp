@@ -10,7 +10,7 @@
 
 #include "redlock/detail/transport/system.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Shared by all connections of a node.
 class Refusals {

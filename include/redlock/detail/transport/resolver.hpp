@@ -29,7 +29,7 @@
 #include "redlock/detail/transport/awaited.hpp"
 #include "redlock/detail/transport/system.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 struct LookupOutcome {
     std::vector<std::string> addresses{};  ///< numeric, in the system's order of preference

@@ -8,7 +8,7 @@
 
 #include "redlock/detail/transport/system.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// The kernel resends a lost SYN only after a second, and by then the default connect_timeout is over. Only
 /// the TCP handshakes race, not the logins, because one login could kill the other's connection (R20).

@@ -23,7 +23,7 @@
 #include "redlock/detail/transport/wire.hpp"
 #include "redlock/hiredis/api.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Keeps a Fault together with its text, which a Fault only points to.
 struct StoredFault {

@@ -19,7 +19,7 @@
 #include "redlock/options.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 using SteadyTime = std::chrono::steady_clock::time_point;
 

@@ -20,7 +20,7 @@
 #include "redlock/options.hpp"
 #include "redlock/tls/session.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Creates the session for a new connection to `peer`, or returns null if `node` does not use TLS. Sets
 /// `fault` on failure; the caller must then send nothing.

@@ -30,7 +30,7 @@
 #include "redlock/hiredis/api.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 template <class System>
 class BasicTransport : public TransportBase {
@@ -229,7 +229,7 @@ extern template class Connection<OperatingSystem>;
 
 }}}  // namespace redlock::detail
 
-namespace redlock { inline namespace v0_7 { namespace hiredis {
+namespace redlock { inline namespace REDLOCK_ABI { namespace hiredis {
 
 /// The transport over real sockets.
 class Transport : public detail::BasicTransport<detail::OperatingSystem> {

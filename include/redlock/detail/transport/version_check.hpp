@@ -10,7 +10,7 @@
 #include "redlock/detail/base/hiredis.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Throws std::logic_error if the headers are hiredis 0.x and the library is 1.x, or the reverse. Their
 /// structs differ, so the first reply would corrupt the heap. hiredis has no function that returns its

@@ -21,7 +21,7 @@
 #include "redlock/detail/protocol/reply.hpp"
 #include "redlock/hiredis/api.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// A queue of bytes. The pending bytes move to the front only after at least as many have been consumed, so a
 /// long backlog takes linear time however little the socket accepts per write.

@@ -15,7 +15,7 @@
 #include "redlock/detail/waiting/local_queues.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Each waiting call has its own tracker, which never changes the queue.
 class FailureTracker {

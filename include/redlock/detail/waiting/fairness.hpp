@@ -17,7 +17,7 @@
 #include "redlock/detail/waiting/retry.hpp"
 #include "redlock/detail/waiting/tuning.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Returns the time that a notified waiter needs to take the resources, if an `attempt` takes that long.
 [[nodiscard]] constexpr std::chrono::nanoseconds head_start_for(std::chrono::nanoseconds attempt) noexcept {

@@ -38,7 +38,7 @@
 #include "redlock/task.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// A waiter's place in the queues on the nodes. Only NodeQueue changes it.
 class QueueEntry {

@@ -9,7 +9,7 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 class Outage {
    public:

@@ -18,7 +18,7 @@
 #include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/detail/waiting/local_queue.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// The mutex of LocalQueues guards the table. empty() and has_remembered() need no mutex, so that a process
 /// without waiters never locks it.

@@ -12,7 +12,7 @@
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// The time that a waiting call may take.
 struct TimeBudget {

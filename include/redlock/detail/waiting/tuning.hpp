@@ -8,7 +8,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail { namespace tuning {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail { namespace tuning {
 
 /// A timer may fire this late, so no shorter pause can be planned.
 inline constexpr std::chrono::nanoseconds timer_lateness = std::chrono::milliseconds{1};

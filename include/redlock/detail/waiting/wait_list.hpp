@@ -13,7 +13,7 @@
 #include "redlock/detail/waiting/tuning.hpp"
 #include "redlock/detail/waiting/waiter.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 [[nodiscard]] constexpr bool may_move(WaiterState from, WaiterState to) noexcept {
     switch (to) {

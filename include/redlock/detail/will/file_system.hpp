@@ -27,7 +27,7 @@
 #include "redlock/detail/platform/descriptor.hpp"
 #include "redlock/detail/will/format.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Only its owner may read a will, because it holds tokens.
 inline constexpr mode_t will_mode = S_IRUSR | S_IWUSR;

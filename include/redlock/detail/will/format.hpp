@@ -21,7 +21,7 @@
 #include "redlock/detail/base/hash.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 inline constexpr std::uint32_t will_format = 1;
 inline constexpr std::string_view will_magic = "redlock will";

@@ -25,7 +25,7 @@
 #include "redlock/detail/will/format.hpp"
 #include "redlock/detail/will/names.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Only the mapping keeps the file lock, so that no stray close() can drop it. A forked child keeps the lock
 /// too until it unmaps the file, which only delays the execution of the will.

@@ -14,7 +14,7 @@
 #include "redlock/detail/base/hash.hpp"
 #include "redlock/detail/will/format.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 inline constexpr std::string_view will_ending = ".will";
 

@@ -26,7 +26,7 @@
 #include "redlock/detail/will/names.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// A file that no live process is known to have locked, and what has become of it.
 struct FoundWill {

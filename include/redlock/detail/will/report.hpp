@@ -8,7 +8,7 @@
 #include "redlock/detail/nodes/event_queue.hpp"
 #include "redlock/events.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// `events` is null without an observer.
 inline void report_will(EventQueue* events, WillEvent::Kind kind, const std::filesystem::path& path,

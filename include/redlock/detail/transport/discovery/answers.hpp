@@ -12,7 +12,7 @@
 #include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/transport/discovery/master.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Collects the answers of a node's seeds, one query after another.
 ///

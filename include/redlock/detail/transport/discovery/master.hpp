@@ -16,7 +16,7 @@
 #include "redlock/detail/base/uri.hpp"
 #include "redlock/detail/transport/system.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 using Members = std::vector<std::uint64_t>;  ///< see members_of()
 

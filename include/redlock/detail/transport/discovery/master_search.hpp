@@ -13,7 +13,7 @@
 #include "redlock/detail/transport/discovery/master.hpp"
 #include "redlock/detail/transport/route.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Tries each address once (R59). Addresses that have failed before come last, the latest failure at the end,
 /// so that an address that uses up the whole time cannot keep the others from being tried.

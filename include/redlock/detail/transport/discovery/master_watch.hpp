@@ -14,7 +14,7 @@
 #include "redlock/detail/transport/discovery/discovery.hpp"
 #include "redlock/detail/transport/system.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 enum class MasterState : std::uint8_t {
     unknown,  ///< no query has just ended

@@ -12,7 +12,7 @@
 #include "redlock/detail/transport/discovery/master.hpp"
 #include "redlock/detail/transport/wire.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Returns nothing if the host or the port is invalid. The host may be empty.
 [[nodiscard]] inline std::optional<HostPort> checked_address(std::string_view host, std::uint64_t port) {

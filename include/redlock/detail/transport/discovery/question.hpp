@@ -21,7 +21,7 @@
 #include "redlock/detail/transport/wire.hpp"
 #include "redlock/endpoint.hpp"
 
-namespace redlock { inline namespace v0_7 { namespace detail {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// One exchange with one seed, on an open connection.
 class SeedQuestion {
