@@ -38,6 +38,7 @@ template Task<CheckReport> detail::survey_nodes<>(Scheduler&, Token, std::string
 
 // The tests and the simulators use these without a Redlock.
 template class detail::Algorithm<>;
+template class detail::Contest<>;
 template class detail::Extender<>;
 template class detail::Adoption<>;
 template class detail::Sharing<>;

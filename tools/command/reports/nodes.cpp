@@ -24,17 +24,14 @@ using detail::Ballots;
 
 detail::RoundPtr round_of(Engine& engine, detail::Command command) {
     const auto now = engine.now();
-    auto round = engine.context().make_round(std::move(command), now, now + engine.options().node_timeout);
-    round->wait_for = detail::WaitFor::all;
-    return round;
+    return engine.context().make_round(
+        std::move(command), {detail::round_kinds::ask_all, now, now + engine.options().node_timeout});
 }
 
 /// Fails the node's part of all rounds that it has not answered.
 void give_up(const Rounds& rounds, std::size_t node, const std::string& reason) {
     for (const auto& round : rounds) {
-        if (round->ballots[node].vote != Vote::pending) continue;
-        round->set_vote(node, Vote::unreachable);
-        round->ballots[node].text = reason;
+        if (round->ballots[node].vote == Vote::pending) round->set_vote(node, Vote::unreachable, reason);
     }
 }
 
@@ -43,7 +40,7 @@ detail::RoundPtr barrier_after(Engine& engine, const Rounds& rounds) {
     auto barrier = round_of(engine, detail::question_command(Nodes::Request{"TIME"}));
     for (std::size_t i = 0; i < engine.size(); ++i) {
         const auto is_open = [i](const auto& round) { return round->ballots[i].vote == Vote::pending; };
-        if (std::none_of(rounds.begin(), rounds.end(), is_open)) barrier->set_vote(i, Vote::granted);
+        if (std::none_of(rounds.begin(), rounds.end(), is_open)) barrier->skip(i);
     }
     return barrier;
 }
@@ -62,7 +59,7 @@ redlock::Task<std::vector<Ballots>> pipeline(Engine& engine, const Rounds& round
         co_await engine.verdict_of(barrier, nullptr);
         for (std::size_t i = 0; i < engine.size(); ++i) {
             const detail::Ballot& ballot = barrier->ballots[i];
-            if (ballot.vote == Vote::granted || ballot.vote == Vote::refused) continue;
+            if (detail::is_answer(ballot.vote) || ballot.vote == Vote::refused) continue;
             left_out[i] = ballot.text.empty() ? "it does not answer" : ballot.text;
             give_up(rounds, i, left_out[i]);
         }
@@ -153,13 +150,13 @@ std::vector<redlock::NodeReport> Nodes::ask(const std::vector<Request>& requests
     Rounds rounds;
     for (std::size_t node = 0; node < size(); ++node) {
         rounds.push_back(round_of(engine, detail::question_command(requests[node])));
-        for (std::size_t i = 0; i < size(); ++i) {
-            if (i != node || requests[node].empty()) rounds.back()->set_vote(i, Vote::granted);
-        }
+        rounds.back()->ask_only(node);
+        if (requests[node].empty()) rounds.back()->skip(node);
     }
     Ballots answers;
     for (Ballots& ballots : engine.run(pipeline(engine, rounds, left_out_))) {
-        answers.push_back(std::move(ballots[answers.size()]));
+        const std::size_t node = answers.size();
+        answers.push_back(requests[node].empty() ? detail::Ballot{Vote::granted} : std::move(ballots[node]));
     }
     return engine.reports(answers);
 }

@@ -141,11 +141,12 @@ template <class L = Lazy>
                                                                const RoundFactory& rounds,
                                                                std::string resource) {
     const auto connect_by = scheduler.now() + scheduler.options().connect_timeout;
-    auto round = rounds.peek(resource);
-    round->if_unconnected = IfUnconnected::defer;
-    if (co_await scheduler.verdict_of(round, nullptr) == Verdict::deferred) {
+    const LockSpec spec{{std::move(resource)}, scheduler.options().fence_suffix};
+    const auto peek = [&] { return rounds.ask(peek_command(spec), round_kinds::ask_all, {}); };
+    RoundPtr round = peek();
+    if (co_await scheduler.verdict_or_deferral(round, nullptr) == Verdict::deferred) {
         co_await scheduler.connections_until(connect_by, nullptr);
-        round = rounds.peek(resource);
+        round = peek();
         co_await scheduler.verdict_of(round, nullptr);
     }
     co_return inspection_of(scheduler.nodes().reports(round->ballots), round->ballots, scheduler.options());

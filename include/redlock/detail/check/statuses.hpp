@@ -8,6 +8,7 @@
 
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
+#include "redlock/detail/nodes/objections.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/node_status.hpp"
@@ -23,13 +24,13 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
     const Fault fault = scheduler.transport().fault(i);
     NodeStatus status;
     status.endpoint = scheduler.transport().endpoint(i);
-    status.latency = ballot.latency;
+    status.latency = ballot.delivery.latency;
     status.unanswered = node.in_flight.others().count + node.in_flight.releases().count;
     status.pending_releases = node.pending_releases.load().count;
     status.last_fault = node.last_fault;
     if (!node.is_up || node.is_duplicate) {
         status.detail = ballot.text.empty() ? fault.text : ballot.text;
-        const Cause cause = ballot.text.empty() ? fault.cause : ballot.cause;
+        const Cause cause = ballot.text.empty() ? fault.cause : ballot.delivery.cause;
         if (cause == Cause::replica) status.role = NodeStatus::Role::replica;
         if (cause == Cause::sentinel) status.role = NodeStatus::Role::sentinel;
         return status;
@@ -46,7 +47,7 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
     const auto quarantine = node.quarantine();
     status.state = quarantine ? State::quarantined : State::up;
     if (!quarantine) return status;
-    status.detail = quarantine->text();
+    status.detail = describe(*quarantine);
     status.quarantine = std::chrono::ceil<std::chrono::milliseconds>(quarantine->left);
     return status;
 }
@@ -59,10 +60,9 @@ template <class L = Lazy>
     if (scheduler.nodes().connect_quorum() == Sent::connecting)
         co_await scheduler.connections_until(connect_by, nullptr);
     const auto started = scheduler.now();
-    auto round =
-        scheduler.context().make_round(time_command(), started, started + scheduler.deadlines().limit({}));
-    round->patience.emplace();
-    round->wait_for = WaitFor::all;
+    const RoundPtr round = scheduler.context().make_round(
+        time_command(),
+        {round_kinds::ask_all, started, started + scheduler.deadlines().limit({}), Patience{}});
     if (scheduler.options().ask_nodes) co_await scheduler.verdict_of(round, nullptr);
     std::vector<NodeStatus> statuses(scheduler.size());
     for (std::size_t i = 0; i < scheduler.size(); ++i)

@@ -50,8 +50,8 @@ class Survey {
     Task<CheckReport> run() {
         const TimePoint began = scheduler_.now();
         const TimePoint connect_by = began + options().connect_timeout;
-        const RoundPtr contact = scheduler_.context().make_round(time_command(), began, connect_by);
-        contact->wait_for = WaitFor::all;
+        const RoundPtr contact =
+            scheduler_.context().make_round(time_command(), {round_kinds::ask_all, began, connect_by});
         co_await scheduler_.verdict_of(contact, nullptr);
         contact_ = contact;
         absent_since_.resize(scheduler_.size());
@@ -114,8 +114,8 @@ class Survey {
     }
 
     [[nodiscard]] RoundPtr round_of(Command command) {
-        RoundPtr round = scheduler_.context().make_round(std::move(command), asked_at_, until_);
-        round->wait_for = WaitFor::all;
+        RoundPtr round =
+            scheduler_.context().make_round(std::move(command), {round_kinds::ask_all, asked_at_, until_});
         for (std::size_t i = 0; i < scheduler_.size(); ++i) {
             if (absent_since_[i]) round->skip(i);
         }
@@ -124,8 +124,8 @@ class Survey {
     /// Waits for the connects still in progress. They started slightly after the survey, so they time out
     /// later, and only then is the reason known.
     [[nodiscard]] RoundPtr late_connects() {
-        RoundPtr round = scheduler_.context().make_round(time_command(), asked_at_, until_);
-        round->wait_for = WaitFor::all;
+        RoundPtr round =
+            scheduler_.context().make_round(time_command(), {round_kinds::ask_all, asked_at_, until_});
         for (std::size_t i = 0; i < scheduler_.size(); ++i) {
             const bool is_late = absent_since_[i] == contact_ && scheduler_.transport().may_connect_soon(i);
             if (!is_late) round->skip(i);
@@ -219,7 +219,7 @@ class Survey {
     [[nodiscard]] NodeFacts facts_of_absent(std::size_t i) const {
         const Ballot& ballot = absent_since_[i]->ballots[i];
         NodeFacts facts{std::string{scheduler_.transport().endpoint(i)}, false, ballot.vote, ballot.text,
-                        ballot.cause};
+                        ballot.delivery.cause};
         if (facts.vote == Vote::timeout && facts.fault.empty()) {
             const auto waited = std::chrono::duration_cast<std::chrono::milliseconds>(
                 scheduler_.now() - (absent_since_[i] == contact_ ? contact_->started : asked_at_));
@@ -266,11 +266,12 @@ class Survey {
         }
         add_write_refusal(i, facts);
         const Ballot& time = time_->ballots[i];
-        facts.latency = std::min({contact_->ballots[i].latency, time.latency, last_->ballots[i].latency});
+        facts.latency = std::min({contact_->ballots[i].delivery.latency, time.delivery.latency,
+                                  last_->ballots[i].delivery.latency});
         facts.round_trip = scheduler_.nodes()[i].round_trip.best();
         if (time.vote == Vote::granted && !time.values.empty()) {
             const std::chrono::microseconds ahead{time.values.front() - wall_us_};
-            facts.clock_offset = ahead - time.latency / 2;
+            facts.clock_offset = ahead - time.delivery.latency / 2;
         }
         add_jump(i, facts);
         facts.quarantine = scheduler_.nodes()[i].quarantine();
@@ -318,7 +319,7 @@ class Survey {
     }
 
     void add_jump(std::size_t i, NodeFacts& facts) const {
-        const auto& jump = scheduler_.nodes()[i].clock_watch.last_jump();
+        const auto& jump = scheduler_.nodes()[i].clock_watch().last_jump();
         if (!jump) return;
         facts.jump = jump->by;
         facts.jump_is_of_another_server = jump->is_of_another_server;

@@ -103,11 +103,17 @@ class Scheduler : protected TransportEvents, private NodesEvents {
             }
             afterwards();
         }
-        Verdict await_resume() const noexcept { return suspended->verdict; }
+        Verdict await_resume() const noexcept { return suspended->verdict_; }
     };
 
     /// Sends a round to all nodes, and resumes with its verdict.
     [[nodiscard]] Awaitable<> verdict_of(RoundPtr round, Call* call) {
+        return verdict_or_deferral(std::move(round), call, /*may_defer=*/false);
+    }
+    /// If `may_defer` is set and a quorum is still connecting, it sends nothing and resumes with
+    /// Verdict::deferred. The caller then waits for connections and starts again (R22).
+    [[nodiscard]] Awaitable<> verdict_or_deferral(RoundPtr round, Call* call, bool may_defer = true) {
+        round->may_defer = may_defer;
         return suspend(std::move(round), call);
     }
     template <class Then>
@@ -158,11 +164,14 @@ class Scheduler : protected TransportEvents, private NodesEvents {
         if (suspended.decided) return;
         timers_.remove(suspended);
         suspended.decided = true;
-        suspended.verdict = verdict;
+        suspended.verdict_ = verdict;
         if (suspended.call != nullptr) suspended.call->current = nullptr;
         if (suspended.kind == Kind::round) nodes_.on_decided(static_cast<Round&>(suspended));
         if (suspended.continuation) std::exchange(suspended.continuation, {}).resume();
     }
+
+    /// Only its votes, its deadline and its call end a round.
+    void resume(Round& round, Verdict verdict = Verdict::success) = delete;
 
     /// Moves the deadline to an earlier time.
     void resume_by(Suspended& suspended, TimePoint deadline) {
@@ -230,9 +239,9 @@ class Scheduler : protected TransportEvents, private NodesEvents {
         if (kind != Kind::round) return;
 
         const RoundPtr round{static_cast<Round*>(suspended.get())};
-        if (round->traits().is_release && round->keys) round->keys->is_unwanted = true;
-        if (round->if_unconnected != IfUnconnected::send && nodes_.connect_quorum() == Sent::connecting) {
-            if (round->if_unconnected == IfUnconnected::defer) return resume(*round, Verdict::deferred);
+        const bool minds_connecting = round->may_defer || round->settings.awaits_connections;
+        if (minds_connecting && nodes_.connect_quorum() == Sent::connecting) {
+            if (round->may_defer) return resume(*suspended, Verdict::deferred);
             round->allowance = Allowance::connections;
         }
         nodes_.send(round);
@@ -277,7 +286,9 @@ class Scheduler : protected TransportEvents, private NodesEvents {
 
     // ---- what the nodes report ---------------------------------------------------------------------
 
-    void on_verdict(Round& round, Verdict verdict) override { resume(round, verdict); }
+    void on_verdict(Round& round, Verdict verdict) override {
+        resume(static_cast<Suspended&>(round), verdict);
+    }
     void on_new_deadline(Round& round, TimePoint deadline) override {
         // A timer that fires early is rescheduled then, which most rounds never need.
         if (!is_no_later(std::exchange(round.deadline, deadline), deadline)) timers_.update(round);

@@ -71,14 +71,14 @@ class Slot {
         scheduler_.suspend(ticket_, call_).await_suspend(continuation);
     }
 
-    Verdict await_resume() const noexcept { return ticket_ ? ticket_->verdict : Verdict::success; }
+    Verdict await_resume() const noexcept { return ticket_ ? ticket_->verdict() : Verdict::success; }
 
    private:
     Slot(Scheduler& scheduler, Call* call, std::optional<TimePoint> until, Lane lane, std::int64_t rank,
          std::size_t load)
         : scheduler_{scheduler}, call_{call}, until_{until}, lane_{lane}, rank_{rank}, load_{load} {}
 
-    [[nodiscard]] bool is_held() const noexcept { return ticket_ && ticket_->verdict == Verdict::success; }
+    [[nodiscard]] bool is_held() const noexcept { return ticket_ && ticket_->verdict() == Verdict::success; }
 
     Scheduler& scheduler_;
     Call* const call_;

@@ -18,7 +18,7 @@
 #include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
-#include "redlock/detail/lock/algorithm.hpp"
+#include "redlock/detail/lock/contest.hpp"
 #include "redlock/detail/lock/failures.hpp"
 #include "redlock/detail/lock/permit_choice.hpp"
 #include "redlock/detail/lock/pools.hpp"
@@ -44,20 +44,18 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 template <class = Lazy>
 class Permits {
    public:
-    Permits(Scheduler& scheduler, RoundFactory& rounds, Algorithm<>& algorithm, Pools& pools)
-        : scheduler_{scheduler}, rounds_{rounds}, algorithm_{algorithm}, pools_{pools} {}
+    Permits(Scheduler& scheduler, RoundFactory& rounds, Contest<>& contest, Pools& pools)
+        : scheduler_{scheduler}, rounds_{rounds}, contest_{contest}, pools_{pools} {}
 
     /// Like Algorithm::acquire(). If the first permit is held, it asks which are free, and tries those.
     Task<Result<LeasePtr>> acquire(LockSpecPtr pool, Attempt attempt, AttemptTiming& timing, Call* call,
-                                   RoundPtr* failed_round = nullptr) {
+                                   RoundPtr& failed) {
         const Pools::Visit visit{pools_, *pool};
         const bool is_last_of_call = attempt.is_last;
         attempt.is_last = is_last_of_call && pool->permits == 1;  // otherwise another permit may follow
         const Pools::Choice first =
             pools_.choose(*pool, attempt.permit, scheduler_.context().random_fraction());
         std::size_t permit = first.permit;
-        RoundPtr own;
-        RoundPtr& failed = failed_round != nullptr ? *failed_round : own;
         Result<LeasePtr> result = co_await ask_for(pool, permit, attempt, timing, call, failed);
         if (result && first.is_blind) pools_.note_vacancies(*pool, Ballots{});  // others may be free too
         if (result || result.error() != errc::contended || pool->permits == 1) co_return result;
@@ -78,11 +76,12 @@ class Permits {
             const Ref<const VacancyQuery> query = join_query(pool, attempt.patience(), answered);
             const Verdict verdict = co_await scheduler_.suspend(answered, call);
             const Round& round = *query->round;
-            if (verdict == Verdict::cancelled) co_return failure_of(errc::cancelled, *pool, round);
+            if (verdict == Verdict::cancelled)
+                co_return failed_attempt(scheduler_, errc::cancelled, *pool, round);
             if (verdict != Verdict::success || has_passed(rest.latest, scheduler_.now())) break;
-            if (round.verdict != Verdict::success) {
+            if (round.verdict() != Verdict::success) {
                 failed = query->round;
-                co_return failure_of(errc::unreachable, *pool, round);
+                co_return failed_attempt(scheduler_, errc::unreachable, *pool, round);
             }
             if (query->free_in.count() > 0 && query->free_in < longest_ttl)
                 failure.set_holder_remaining(query->free_in);
@@ -124,8 +123,10 @@ class Permits {
         const ScopeExit give_back{[&] {
             if (reason) pools_.give_back(*pool, permit, reason == errc::contended);
         }};
-        Result<LeasePtr> result =
-            co_await algorithm_.acquire(permit_spec(pool, permit), attempt, timing, call, &failed);
+        const LockSpecPtr spec = permit_spec(pool, permit);
+        Result<LeasePtr> result = co_await contest_.acquire(spec, attempt, timing, call, failed);
+        if (Contest<>::is_open_tie(attempt, result, failed))
+            result = co_await contest_.break_tie(spec, attempt, failed, call);
         reason = result ? std::nullopt : std::optional{result.error().code()};
         co_return result;
     }
@@ -156,7 +157,7 @@ class Permits {
         auto entry = queries_.find(*pool);
         if (entry == queries_.end() || !entry->second->round->continuation) {  // the latter: memory ran out
             const auto query = make_ref<VacancyQuery>();
-            query->round = rounds_.patient_round(vacancies_command(*pool), patience);
+            query->round = rounds_.ask(vacancies_command(*pool), round_kinds::ask_quorum, patience);
             start_detached(finish_query(pool, query), [](const Task<>& /*ended*/) {});
             entry = queries_.emplace(pool->name(), nullptr).first;
             entry->second = query;
@@ -177,12 +178,6 @@ class Permits {
         for (const auto& call : query->calls) scheduler_.resume(*call);
     }
 
-    [[nodiscard]] Failure failure_of(errc reason, const LockSpec& pool, const Round& round) const {
-        return advised(
-            scheduler_, round,
-            attempt_failure(reason, pool, round.ballots, scheduler_.nodes().reports(round.ballots)));
-    }
-
     [[nodiscard]] static Failure all_held(const LockSpec& pool, const Failure& first) {
         Failure failure{errc::contended, describe(pool), first.nodes()};
         failure.set_attempts(1);
@@ -191,7 +186,7 @@ class Permits {
 
     Scheduler& scheduler_;
     RoundFactory& rounds_;
-    Algorithm<>& algorithm_;
+    Contest<>& contest_;
     Pools& pools_;
     std::map<SpecName, Ref<VacancyQuery>, BySpecName> queries_;  ///< the running queries; driver only
 };

@@ -75,16 +75,26 @@ class ProbeCache {
     std::atomic<bool> is_empty_{true};
 };
 
-/// Releases the keys of an attempt that a holder has denied.
-struct UndoRound final : Round {
+/// Releases the keys of a failed attempt.
+class UndoRound final : public Round {
+   public:
     using Round::Round;
 
-    DeniedAttempt attempt;
-    ProbeCache* cache = nullptr;  ///< null once the attempt is noted there
+    /// If one holder has denied the attempt, `cache` learns of it once a node has deleted a key.
+    void note_denial(const LockSpec& spec, const Ballots& votes, ProbeCache& cache) noexcept {
+        const auto [count, holder] = most_named_holder(votes);
+        if (count <= ballots.size() - tally.quorum()) return;
+        attempt_ = {ProbeCache::digest_of(spec), holder};
+        cache_ = &cache;
+    }
 
     void on_vote(Vote vote, bool /*is_connected*/) override {
-        if (cache != nullptr && vote == Vote::granted) std::exchange(cache, nullptr)->note(attempt);
+        if (cache_ != nullptr && vote == Vote::granted) std::exchange(cache_, nullptr)->note(attempt_);
     }
+
+   private:
+    DeniedAttempt attempt_;
+    ProbeCache* cache_ = nullptr;  ///< null once the attempt is noted there
 };
 
 }}}  // namespace redlock::detail

@@ -85,8 +85,8 @@ class Deadlines {
         for (std::size_t i = 0; round.patience && i < nodes_.size(); ++i) {
             const Node& node = nodes_[i];
             const Ballot& ballot = round.ballots[i];
-            progress.nodes.push_back({ballot.vote, node.is_up, ballot.lost_connection, node.round_trip.best(),
-                                      node.in_flight.longest_wait(round.started)});
+            progress.nodes.push_back({ballot.vote, node.is_up, ballot.delivery.lost_connection,
+                                      node.round_trip.best(), node.in_flight.longest_wait(round.started)});
         }
         events_.on_new_deadline(round, deadline_of(round, progress, options()));
     }
@@ -94,7 +94,7 @@ class Deadlines {
     /// Returns advice for the user if connected nodes were too slow for the round, or else an empty string.
     [[nodiscard]] std::string advice_on(const Round& round) const {
         std::size_t answered = round.tally.answered();
-        if (round.verdict != Verdict::timed_out || !round.patience || answered >= quorum()) return {};
+        if (round.verdict() != Verdict::timed_out || !round.patience || answered >= quorum()) return {};
         if (round.allowance == Allowance::connections) return {};
         for (std::size_t i = 0; i < context_.size(); ++i) {
             if (round.ballots[i].vote == Vote::timeout && nodes_[i].is_up) ++answered;

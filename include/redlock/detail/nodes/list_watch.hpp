@@ -65,7 +65,7 @@ class ListWatch {
         state.key = info.lists_key;
         if (state.unanswered > 0) state.description.clear();  // the announcement may have been lost
         state.unanswered = 0;
-        const std::uint64_t server = nodes_[i].eligibility.server();
+        const std::uint64_t server = nodes_[i].eligibility().server();
         if (std::exchange(state.server, server) == server) return;
         state.refused_at.reset();
         state.description.clear();
@@ -74,8 +74,8 @@ class ListWatch {
     /// Call after sending a round to node `i`.
     void on_sent(std::size_t i, const Round& round) {
         NodeState& state = states_[i];
-        if (state.key.empty() || round.key_lifetime.count() == 0) return;
-        const TimePoint ends = round.started + round.key_lifetime;
+        if (state.key.empty() || round.key_lifetime().count() == 0) return;
+        const TimePoint ends = round.started + round.key_lifetime();
         if (state.until && is_no_later(ends, *state.until)) return;
         state.until = ends + interval;
         announce(i, describe());
@@ -137,7 +137,7 @@ class ListWatch {
             const Node& node = nodes_[i];
             if (!node.is_up || node.is_duplicate || states_[i].server == 0 || node.was_hung_at(now)) continue;
             nodes.push_back({shortened(hash_of(context_.transport().endpoint(i))),
-                             shortened(states_[i].server), now - node.eligibility.present_since()});
+                             shortened(states_[i].server), now - node.eligibility().present_since()});
         }
         return nodes;
     }

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 
+#include "redlock/detail/core/requests.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/protocol/command.hpp"
 
@@ -39,7 +40,7 @@ class NativeRelease {
     /// The trial compares with a value that no key has. After NOSCRIPT, the script is resent and runs after
     /// the trial. The script must still find the key then, or the lock would count as lost.
     [[nodiscard]] Command replacement_of(const Command& release) const {
-        return conditional_delete_command(release, how_, state_ == State::on_trial ? " (trial)" : "");
+        return Requests::native_release(release, how_, state_ == State::on_trial);
     }
 
     /// Handles the answer to a release or to the trial. After a refusal, releases use the script again.

@@ -77,7 +77,7 @@ class OwnClock {
    private:
     [[nodiscard]] std::chrono::microseconds offset_of(std::size_t i) const {
         if (!nodes_[i].is_up) return {};
-        return nodes_[i].clock_watch.certain_offset(context_.clock(), context_.options());
+        return nodes_[i].clock_watch().certain_offset(context_.clock(), context_.options());
     }
 
     [[nodiscard]] bool is_too_much(std::chrono::microseconds offset) const noexcept {

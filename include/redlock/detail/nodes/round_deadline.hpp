@@ -10,6 +10,7 @@
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/nodes/patience.hpp"
+#include "redlock/detail/nodes/round_plan.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/options.hpp"
 
@@ -22,20 +23,9 @@ enum class Allowance : std::uint8_t {
     connections,  ///< all of it and connect_timeout, because a quorum was still connecting at the start
 };
 
-/// What the deadline of a round depends on, apart from the nodes and the options.
-struct RoundTiming {
-    // ---- set before the round is sent --------------------------------------------------------------
-
-    TimePoint started;
-    TimePoint limit;                     ///< the call's own deadline, which allows for the farthest node
-    std::optional<Patience> patience{};  ///< without it, the round waits until its limit
+/// A round's plan, and what has happened since that its deadline depends on.
+struct RoundTiming : RoundPlan {
     Allowance allowance = Allowance::fitted;
-    /// Set if the request is safe to run twice. If a node's connection ends, the request is resent, and the
-    /// round may wait for the new connection until this time (R9).
-    std::optional<TimePoint> repeat_until{};
-
-    // ---- what has happened since -------------------------------------------------------------------
-
     TimePoint written_at = started;
     /// How long this process took to write the request. That time does not count against the nodes (R67).
     std::chrono::nanoseconds held_up{0};

@@ -59,7 +59,7 @@ class SlowQuorumEstimate {
    private:
     [[nodiscard]] static bool is_of_call(const Round& round) noexcept {
         if (!round.patience || round.arbiter || round.allowance == Allowance::connections) return false;
-        return round.measures_distance &&
+        return round.settings.measures_distance &&
                (!round.patience->uses_long_timeout || round.command.kind() != Command::Kind::extend);
     }
 
@@ -72,7 +72,7 @@ class SlowQuorumEstimate {
         std::size_t answered = 0;
         std::size_t awaited = 0;
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
-            if (round_->ballots[i].lost_connection) continue;
+            if (round_->ballots[i].delivery.lost_connection) continue;
             if (is_answer(round_->ballots[i].vote)) ++answered;
             if (nodes_[i].in_flight.has(*round_)) ++awaited;
         }
@@ -84,7 +84,7 @@ class SlowQuorumEstimate {
     void learn(std::chrono::nanoseconds took, TimePoint now) {
         if (took <= usual_) return;
         needed_at_ = now;
-        const bool has_failed = round_->decided && round_->verdict == Verdict::timed_out;
+        const bool has_failed = round_->decided && round_->verdict() == Verdict::timed_out;
         if (!has_failed || took <= round_trip()) return;
         const bool is_news = learned_.exchange(took, std::memory_order_relaxed).count() == 0;
         if (!is_news || context_.events() == nullptr) return;

@@ -91,6 +91,9 @@ struct LockSpec final : Counted {
     std::size_t permit = 0;  ///< the permit's number in its pool
 
     [[nodiscard]] SpecName name() const { return {resources, modes, permits}; }
+    [[nodiscard]] bool has_name_of(const LockSpec& other) const noexcept {
+        return resources == other.resources && modes == other.modes && permits == other.permits;
+    }
     [[nodiscard]] bool has_readers() const noexcept { return !modes.empty(); }
     [[nodiscard]] bool only_reads() const noexcept {
         return has_readers() && modes.find('0') == std::string::npos;

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <utility>
 
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/protocol/command.hpp"
 #include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/token.hpp"
@@ -45,6 +46,12 @@ inline constexpr std::int64_t never_waited = fencing_token_max;
     writer.companion_keys(spec, spec.queue_suffix);
     return {ttl.count() == 0 ? Command::Kind::probe : Command::Kind::acquire, std::move(writer),
             &read_script};
+}
+
+/// Like probe_command(), for a lock that reads.
+[[nodiscard]] inline Command reader_probe_command(const LockSpec& spec, std::int64_t since_us) {
+    const SmallVector<std::int64_t, 3> proposals(spec.counter_count(), 0);
+    return read_command(spec, "0", {}, {{}, proposals}, since_us);
 }
 
 [[nodiscard]] inline Command reader_adopt_command(const LockSpec& spec, const Token& token,

@@ -110,7 +110,7 @@ class NodeQueue {
         note_refusals(own, round->ballots);
         if (verdict != Verdict::success && round->tally.denied() <= engine_.size() - quorum())
             co_return Enlisted{Found::no_queue, planned};
-        own.answers_ = round->summary;
+        own.answers_ = Ref<const RoundSummary>{&round->summary};
         if (std::string owners = owners_of(round->ballots); !owners.empty())
             queues_.note(waiter, &LocalQueue::owners, std::move(owners));
         Enlisted result = verdict != Verdict::success ? on_free(own, planned)
@@ -270,7 +270,8 @@ class NodeQueue {
         const auto build = waiter.spec->permits == 0 ? enlist_command : permit_enlist_command;
         const std::string name = name_of(own, own.number_);
         return engine_.context().make_round(
-            build(*waiter.spec, name, since_us, 2 * longest_interval(), yielded), started, deadline);
+            build(*waiter.spec, name, since_us, 2 * longest_interval(), yielded),
+            {round_kinds::ask_quorum, started, deadline});
     }
 
     [[nodiscard]] Enlisted on_free(QueueEntry& own, TimePoint planned) const {
@@ -341,7 +342,8 @@ class NodeQueue {
     }
 
     [[nodiscard]] RoundPtr unawaited(Command&& command) const {
-        return engine_.context().make_round(std::move(command), engine_.now(), engine_.now());
+        return engine_.context().make_round(std::move(command),
+                                            {round_kinds::ask_quorum, engine_.now(), engine_.now()});
     }
 
     /// Versions 0.3 to 0.5 also send notices for permits beyond the waiter's pool size. A later waiter may

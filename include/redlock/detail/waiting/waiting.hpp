@@ -246,7 +246,7 @@ class Waiting {
         Task<Result<LeasePtr>> task = attempts_.make(spec, terms, timing, call, failed);
         queues_.begin_attempt(waiter);
         Result<LeasePtr> result = co_await task;
-        if (!result) co_await attempts_.make_again(result, spec, terms, timing, connect_by, call, failed);
+        if (!result) co_await attempts_.follow_up(result, spec, terms, timing, connect_by, call, failed);
         Attempts<>::learn_from(slot, result, failed);
         slot.free();
         queues_.end_attempt(waiter, result ? nullptr : &result.error(), timing.took);

@@ -90,17 +90,16 @@ class HighestFence {
 /// Derives a node's vote on the commit of these values from its earlier ballot. Returns a pending vote if the
 /// node must be asked.
 [[nodiscard]] inline Ballot known_commit_vote(const Ballot& granted, const Fences& fences) {
-    Ballot known;
+    const bool has_fences = gave_fences(granted, fences.size());
+    if (has_fences && granted.values != fences) return {};
+    Ballot known{granted.vote};
     known.server = granted.server;  // so that this server cannot vote again through another node (R24)
-    if (!gave_fences(granted, fences.size())) {
-        known.vote = granted.vote == Vote::pending ? Vote::timeout : granted.vote;
-        known.text = granted.text;
-        known.values = granted.values;
-        known.latency = granted.latency;
-    } else if (granted.values == fences) {
-        known.vote = Vote::granted;
-        known.latency = granted.latency;
-    }
+    known.delivery.latency = granted.delivery.latency;
+    if (has_fences) return known;
+    // A yes without numbers, such as a late one, does not show what the counters have.
+    if (known.vote == Vote::pending || known.vote == Vote::granted) known.vote = Vote::timeout;
+    known.text = granted.text;
+    known.values = granted.values;
     return known;
 }
 

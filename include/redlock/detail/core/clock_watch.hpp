@@ -6,13 +6,10 @@
 #include <chrono>
 #include <cstdint>
 #include <optional>
-#include <string>
 #include <utility>
 
 #include "redlock/detail/base/clock_base.hpp"
-#include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/time_point.hpp"
-#include "redlock/detail/base/times.hpp"
 #include "redlock/options.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
@@ -28,44 +25,18 @@ struct ClockJump {
 /// The node reads its clock between our send and our read, so each reply gives a range for the node's time.
 /// Between replies the range advances by the elapsed time, and widens by the allowed drift. Only a reply
 /// outside the range is a jump, so a slow reply is just less precise. If the two readings of our TimePoint
-/// disagree, as after a system suspend, the range covers both.
+/// disagree, as after a system suspend, the range covers both. A new connection keeps the range, because the
+/// clock belongs to the machine.
 class ClockWatch {
    public:
-    /// Returns true if it is time to ask again: once a second, or ten minutes after a permanent refusal, and
-    /// never while a reply is outstanding.
-    [[nodiscard]] bool is_due(TimePoint now) const noexcept {
-        const std::chrono::nanoseconds pause =
-            is_refused_ ? std::chrono::seconds{600} : std::chrono::seconds{1};
-        if (is_asked_) return false;
-        return !asked_at_ || now - *asked_at_ >= pause;
-    }
-
-    void on_asked(TimePoint now) noexcept {
-        is_asked_ = true;
-        asked_at_ = now;
-    }
-
-    /// Keeps the known bounds, because the clock belongs to the machine, not to the server process.
-    void on_connection_changed() noexcept {
-        is_asked_ = false;
-        if (!is_refused_) asked_at_.reset();
-    }
-
     /// Notes that another server now answers for the node. Its clock must continue from the old server's,
     /// because a replica stores expiry as absolute times.
     void on_other_server() noexcept { is_of_another_server_ = true; }
-
-    /// Notes that the node did not give its time. After a permanent refusal, it is not asked for a while.
-    void on_refused(bool is_permanent) noexcept {
-        is_asked_ = false;
-        is_refused_ = is_permanent;
-    }
 
     /// Records the node's time, in microseconds since 1970, requested after `sent` and received at `read`.
     /// Returns the jump, if there was one.
     std::optional<ClockJump> on_time(std::int64_t node_us, TimePoint sent, TimePoint read,
                                      const Options& options) {
-        is_asked_ = false;
         const bool is_of_another_server = std::exchange(is_of_another_server_, false);
         const Bounds heard{node_us, moved({node_us, node_us}, sent, read, options).most};
         if (!known_) {
@@ -134,17 +105,9 @@ class ClockWatch {
     }
 
     std::optional<Known> known_;
-    std::optional<TimePoint> asked_at_;  ///< a new connection resets it, unless the node refused
-    bool is_asked_ = false;
-    bool is_refused_ = false;
     bool is_of_another_server_ = false;  ///< applies to the next reply
     std::int64_t jumped_us_ = 0;
     std::optional<ClockJump> last_jump_;
 };
-
-[[nodiscard]] inline std::string describe_jump(std::chrono::microseconds by, bool is_of_another_server) {
-    if (is_of_another_server) return joined({"another server with another clock (", signed_time(by), ")"});
-    return joined({"its clock has jumped by ", signed_time(by)});
-}
 
 }}}  // namespace redlock::detail
