@@ -310,7 +310,7 @@ TEST(ExtendOrder, R13_queued_extensions_report_lost_and_send_nothing_after_a_han
     EXPECT_EQ(outcome_of(first), errc::lost);
     EXPECT_EQ(outcome_of(second), errc::lost);
     EXPECT_EQ(nodes.sent(), 1U);
-    EXPECT_TRUE(nodes.lease->hands_over_fences());
+    EXPECT_TRUE(nodes.lease->hands_over_fences(Options{}));
     EXPECT_EQ(nodes.lease->valid_until(), until) << "the validity must not change after the handover";
     EXPECT_EQ(nodes.world.count_holding("name"), 3U);
 }

@@ -51,18 +51,23 @@ HandDriven::StartedPtr<Result<HandDriven::LeasePtr>> HandDriven::start_lock(cons
 
 HandDriven::StartedPtr<Result<HandDriven::LeasePtr>> HandDriven::start_lock_all(
     const std::vector<std::string>& names, const LockOptions& how, std::size_t permits) {
-    auto spec = detail::make_ref<detail::LockSpec>();
-    spec->resources = names;
+    const auto spec = spec_of(names);
     spec->permits = permits;
-    if (engine_.options().fencing) spec->fence_suffix = "redlock-fence";
-    if (engine_.options().notify) spec->queue_suffix = "redlock-queue";
     return start(locker_.acquire(spec, how, nullptr));
 }
 
 HandDriven::LeasePtr HandDriven::lock(const std::string& name, const LockOptions& how) {
-    const auto started = start_lock(name, how);
-    pass(10ms);
-    return started->is_done ? started->task.take().value() : nullptr;
+    return lease_from(start_lock(name, how));
+}
+
+HandDriven::LeasePtr HandDriven::read(const std::string& name, const LockOptions& how) {
+    const auto spec = spec_of({name});
+    spec->modes = "1";
+    return lease_from(start(locker_.acquire(spec, how, nullptr)));
+}
+
+HandDriven::StartedPtr<Result<void>> HandDriven::start_share(const LeasePtr& lease) {
+    return start(locker_.share(lease, nullptr));
 }
 
 HandDriven::StartedPtr<Result<void>> HandDriven::start_extend(const LeasePtr& lease,
@@ -103,6 +108,18 @@ void HandDriven::warm_up() {
         pass(10ms);
     }
     world_.forget_handed();
+}
+
+detail::Ref<detail::LockSpec> HandDriven::spec_of(const std::vector<std::string>& names) const {
+    auto spec = detail::make_ref<detail::LockSpec>(names);
+    if (engine_.options().fencing) spec->fence_suffix = "redlock-fence";
+    if (engine_.options().notify) spec->queue_suffix = "redlock-queue";
+    return spec;
+}
+
+HandDriven::LeasePtr HandDriven::lease_from(const StartedPtr<Result<LeasePtr>>& started) {
+    pass(10ms);
+    return started->is_done ? started->task.take().value() : nullptr;
 }
 
 }  // namespace redlock::test

@@ -46,6 +46,8 @@ class HandDriven final {
                                                               const LockOptions& how,
                                                               std::size_t permits = 0);
     [[nodiscard]] LeasePtr lock(const std::string& name, const LockOptions& how);
+    [[nodiscard]] LeasePtr read(const std::string& name, const LockOptions& how);
+    [[nodiscard]] StartedPtr<Result<void>> start_share(const LeasePtr& lease);
     [[nodiscard]] StartedPtr<Result<void>> start_extend(const LeasePtr& lease, std::chrono::milliseconds ttl);
     [[nodiscard]] StartedPtr<Result<void>> start_unlock(const LeasePtr& lease, detail::Call* call = nullptr);
     [[nodiscard]] StartedPtr<bool> start_detach(const LeasePtr& lease);
@@ -57,6 +59,10 @@ class HandDriven final {
    private:
     // Connects, and loads the release script into the nodes.
     void warm_up();
+
+    [[nodiscard]] detail::Ref<detail::LockSpec> spec_of(const std::vector<std::string>& names) const;
+    // Returns null if the call does not end soon.
+    [[nodiscard]] LeasePtr lease_from(const StartedPtr<Result<LeasePtr>>& started);
 
     template <class T>
     [[nodiscard]] static StartedPtr<T> start(Task<T> task);

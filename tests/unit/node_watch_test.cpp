@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "redlock/detail/lock/lease_notes.hpp"
 #include "unit/hand_driven.hpp"
 
 namespace redlock::test {
@@ -180,7 +181,7 @@ TEST_F(WatchedNodes, R64_a_node_that_has_been_flaky_for_long_is_repaired_once_it
 }
 
 TEST_F(WatchedNodes, R65_a_lock_that_a_quorum_has_forgotten_is_lost_and_not_restored) {
-    const auto lost = hold_renewed(client, "name")->lost_token();
+    const auto lost = lost_token(*hold_renewed(client, "name"));
     client.pass(100ms);
     for (const std::size_t node : {0U, 1U}) world.erase(node, "name");
     client.pass(1300ms);

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "redlock/detail/lock/lease_notes.hpp"
 #include "redlock/observer.hpp"
 #include "support/eventually.hpp"
 #include "unit/hand_driven.hpp"
@@ -46,7 +47,7 @@ TEST(Renewer, R14_a_lease_is_renewed_up_to_its_limit_and_no_further) {
     HandDriven client{world};
     const auto lease = renewed_lease(client);
     ASSERT_TRUE(lease);
-    const auto lost = lease->lost_token();
+    const auto lost = lost_token(*lease);
     client.pass(900ms);
     EXPECT_GT(lease->remaining(world.clock.point()), 0ns) << "the lease must have been renewed several times";
     EXPECT_FALSE(lost.stop_requested());
@@ -114,9 +115,9 @@ TEST(Renewer, R53_leases_that_are_due_together_are_renewed_in_portions_and_the_s
 TEST(Renewer, R48_a_holder_near_its_limit_does_not_drain_the_validity_of_another) {
     World world{3};
     HandDriven client{world};
-    const auto limited = client.lock("name", {.ttl = 3s});
-    const auto other = detail::make_ref<detail::Lease>(limited->spec, limited->grant, detail::Origin::joined,
-                                                       world.clock.point(), limited->valid_until());
+    const auto limited = client.read("name", {.ttl = 3s});
+    const auto other = limited->join(limited->spec, 3s, world.clock.point(), plain_options());
+    ASSERT_TRUE(other);
     limited->renewal = {3s, limited->acquired_at + 3100ms};
     other->renewal = {3s, other->acquired_at + 1h};
     client.keep(limited);
@@ -179,7 +180,7 @@ TEST(Renewer, R15_lost_is_triggered_when_the_validity_ends_and_not_before) {
     HandDriven client{world};
     const auto lease = client.lock("name", {.ttl = 300ms});
     ASSERT_TRUE(lease);
-    const auto lost = lease->lost_token();
+    const auto lost = lost_token(*lease);
     client.keep(lease);
     for (std::size_t i = 0; i < 3; ++i) world.hang(i);
     client.pass(lease->remaining(world.clock.point()) - 2ms);
@@ -193,7 +194,7 @@ TEST(Renewer, R15_lost_is_triggered_when_a_shortened_validity_ends) {
     HandDriven client{world};
     const auto lease = client.lock("name", {.ttl = 10s});
     ASSERT_TRUE(lease);
-    const auto lost = lease->lost_token();
+    const auto lost = lost_token(*lease);
     client.keep(lease);
     client.pass(10ms);
     for (std::size_t i = 0; i < 3; ++i) world.hang(i);

@@ -20,7 +20,7 @@ constexpr TimePoint at(milliseconds time) { return {1h + time, 1h + time}; }
 
 // Unless a row changes it, the round starts at 0 with a limit of 1 s, and its three nodes are 1 ms away.
 struct Input {
-    RoundTiming round{at(0ms), at(1s), Patience{}};
+    RoundTiming round{{round_kinds::acquire, at(0ms), at(1s), Patience{}}};
     RoundProgress progress{at(0ms), PerNode<NodeProgress>(3, NodeProgress{.round_trip = 1ms}), 1ms, 1ms};
     Options options;
 

@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "redlock/detail/lock/lease_notes.hpp"
 #include "redlock/observer.hpp"
 #include "unit/hand_driven.hpp"
 
@@ -77,7 +78,7 @@ TEST_F(LateQuorum, R68_renewals_and_the_watch_teach_nothing) {
     client->keep(lease);
     for (std::size_t node = 0; node < 3; ++node) world.hang(node);
     client->pass(3s);
-    ASSERT_TRUE(lease->failure());
+    ASSERT_TRUE(last_failure(*lease));
     for (std::size_t node = 0; node < 3; ++node) world.resume(node);
     client->pass(10ms);
     EXPECT_FALSE(survives(55ms, a_try()));
