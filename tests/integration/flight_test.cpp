@@ -69,12 +69,13 @@ class Flight : public testing::Test {
     std::vector<LeasePtr> acquire(std::size_t count, std::size_t& bytes_each) {
         Flock<Result<LeasePtr>> flock{engine};
         core::AttemptTiming timing{engine.now() + 60s, engine.now()};
+        core::RoundPtr failed;
         const auto before = heap_in_use();
         for (std::size_t i = 0; i < count; ++i) {
             auto spec = core::make_ref<core::LockSpec>();
             spec->resources.push_back("flight/" + std::to_string(i));
             spec->fence_suffix = "redlock-fence";
-            flock.add(algorithm.acquire(std::move(spec), {60s}, timing, nullptr));
+            flock.add(algorithm.acquire(std::move(spec), {60s}, timing, nullptr, failed));
         }
         auto results = flock.run([&] {
             const auto now = heap_in_use();
@@ -90,7 +91,7 @@ class Flight : public testing::Test {
     std::size_t release(const std::vector<LeasePtr>& leases) {
         Flock<Result<void>> flock{engine};
         for (const auto& lease : leases)
-            flock.add(algorithm.release(lease, core::IfUnconnected::send, nullptr));
+            flock.add(algorithm.release(lease, core::Releaser::background, nullptr));
         const auto results = flock.run([] {});
         return static_cast<std::size_t>(
             std::count_if(results.begin(), results.end(), [](const auto& result) { return bool{result}; }));
@@ -147,7 +148,8 @@ TEST_F(Flight, rounds_that_a_hung_node_has_not_answered_do_not_delay_others) {
 Task<Result<LeasePtr>> attempt_and_look(Engine& engine, Algorithm& algorithm,
                                         core::Ref<const core::LockSpec> spec) {
     core::AttemptTiming timing{engine.now() + 60s, engine.now()};
-    auto result = co_await algorithm.acquire(spec, {60s}, timing, nullptr);
+    core::RoundPtr failed;
+    auto result = co_await algorithm.acquire(spec, {60s}, timing, nullptr, failed);
     static_cast<void>(engine.nodes().pick_arbiter(spec->resources.front(), std::vector<bool>(engine.size())));
     co_return result;
 }
