@@ -48,7 +48,14 @@ END
 url=https://host.invalid/team/redlock
 dist=build/dist/7.8.9
 archive=redlock-7.8.9.tar.gz
+
+# A new version edits one header, and no other source of the library.
+git add -A
 tools/release.sh set 7.8.9 >/dev/null
+changed=$(git diff --name-only -- include src)
+[[ $changed == include/redlock/version.hpp ]] || fail "set must change only version.hpp, but changed: $changed"
+has include/redlock/version.hpp '#define REDLOCK_ABI v7_8'
+
 echo '## 7.8.9 – unreleased' >CHANGELOG.md
 git add -A
 git commit -q -m 'Prepare'
@@ -109,6 +116,7 @@ has <(git cat-file tag v7.8.9) "$sha256  $archive"
 has "$dist/SHA256SUMS" '  redlock.hpp'
 has "$dist/SHA256SUMS" '  redlock_tls.hpp'
 has "$dist/redlock.hpp" '// redlock 7.8.9'
+has "$dist/redlock.hpp" '#define REDLOCK_ABI v7_8'
 has "$dist/vcpkg/ports/redlock/portfile.cmake" "SHA512 $(sha512sum <"$dist/$archive" | cut -d ' ' -f 1))"
 has "$dist/vcpkg/ports/redlock/portfile.cmake" "\"$url/releases/download/v\${VERSION}/redlock-\${VERSION}.tar.gz\""
 has "$dist/vcpkg/ports/redlock/vcpkg.json" '"version": "7.8.9"'
