@@ -13,7 +13,6 @@
 #include "redlock/detail/api/uri_parser.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/inline.hpp"
-#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/uri.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI {
@@ -103,7 +102,7 @@ inline void check_pair(const Endpoint& earlier, const Endpoint& node) {
 }  // namespace detail
 
 REDLOCK_INLINE void Endpoints::split(std::string_view uris) {
-    detail::SmallVector<std::string_view, 6> parts;
+    std::vector<std::string_view> parts;
     for (bool is_last = uris.empty(); !is_last;) {
         const std::size_t comma = detail::end_of_first(uris);
         is_last = comma == std::string_view::npos;

@@ -73,7 +73,7 @@ class ClockOf final : public ClockBase {
 
 template <class C>
 [[nodiscard]] std::unique_ptr<const ClockBase> clock_of(C clock) {
-    return std::unique_ptr<const ClockBase>{new ClockOf<C>(std::move(clock))};
+    return std::make_unique<const ClockOf<C>>(std::move(clock));
 }
 
 }}}  // namespace redlock::detail

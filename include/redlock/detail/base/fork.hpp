@@ -8,6 +8,7 @@
 
 #include <atomic>
 #include <cstddef>
+#include <memory>
 
 #include "redlock/version.hpp"
 
@@ -68,9 +69,8 @@ template <class T>
 [[nodiscard]] T& of_this_process(std::atomic<T*>& current) {
     T* known = current.load(std::memory_order_acquire);
     while (known == nullptr || known->fork_mark.is_forked()) {
-        T* const fresh = new T();
-        if (current.compare_exchange_strong(known, fresh)) return *fresh;
-        delete fresh;
+        auto fresh = std::make_unique<T>();
+        if (current.compare_exchange_strong(known, fresh.get())) known = fresh.release();
     }
     return *known;
 }

@@ -26,7 +26,7 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 /// An argument of joined(): a string, or an integer to be written in decimal.
 class Part {
    public:
-    // NOLINTBEGIN(google-explicit-constructor, cppcoreguidelines-pro-type-member-init): see `digits_`
+    // NOLINTBEGIN(google-explicit-constructor)
     Part(std::string_view text) noexcept : text_{text} {}
     [[gnu::noinline]] Part(const char* text) noexcept : text_{text} {}
     Part(const std::string& text) noexcept : text_{text} {}
@@ -35,7 +35,7 @@ class Part {
         write(number < 0 ? 0 - static_cast<std::uint64_t>(number) : static_cast<std::uint64_t>(number),
               number < 0);
     }
-    // NOLINTEND(google-explicit-constructor, cppcoreguidelines-pro-type-member-init)
+    // NOLINTEND(google-explicit-constructor)
     Part(const Part&) = delete;
     Part& operator=(const Part&) = delete;
     ~Part() = default;
@@ -53,7 +53,7 @@ class Part {
         text_ = {digits_ + begin, sizeof digits_ - begin};
     }
 
-    char digits_[21];  // holds the text of a number, and is otherwise not initialized
+    char digits_[21]{};  // holds the text of a number
     std::string_view text_;
 };
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Searches, removals and a sort over a whole range, as plain loops.
 //
-// Without optimization, g++ emits 10 to 40 functions per use of a standard algorithm, but one for a loop.
+// The removals are for a SmallVector. For a standard container, use std::erase_if() and std::erase().
 #pragma once
 
 #include <cstddef>

@@ -9,9 +9,9 @@
 #include <list>
 #include <mutex>
 #include <thread>
+#include <vector>
 
 #include "redlock/detail/base/assert.hpp"
-#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/version.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
@@ -37,7 +37,7 @@ class ParkingLot {
 
    private:
     std::list<std::condition_variable> spots_;
-    SmallVector<std::condition_variable*, 4> free_;
+    std::vector<std::condition_variable*> free_;
 };
 
 /// Spins for an event that usually comes sooner than a thread could sleep and wake. On a busy machine one

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Intrusive reference counting.
 //
-// Unlike std::shared_ptr, a Ref can be made from a raw pointer, and its object comes from the Recycler. It
-// also needs no control block for each type, which makes it cheaper to compile.
+// Unlike std::shared_ptr, a Ref can be made from a raw pointer, and its object comes from the Recycler.
+// Use it only if ownership is shared.
 #pragma once
 
 #include <atomic>
@@ -89,7 +89,7 @@ class Ref : private AnyRef {
 
     [[nodiscard]] T* get() const noexcept { return static_cast<T*>(object()); }
     [[nodiscard]] T& operator*() const noexcept { return static_cast<T&>(*object()); }
-    [[nodiscard]] T* operator->() const noexcept { return &static_cast<T&>(*object()); }
+    [[nodiscard]] T* operator->() const noexcept { return &**this; }
     using AnyRef::operator bool;
     using AnyRef::reset;
     void swap(Ref& other) noexcept { AnyRef::swap(other); }

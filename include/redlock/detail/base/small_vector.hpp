@@ -23,9 +23,6 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 }
 
 /// Allocates only if it holds more than `InPlace` elements. Moving a T must not throw.
-///
-/// Prefer it for lists that are usually short: each type of std::vector compiles three times as many
-/// functions.
 template <class T, std::uint32_t InPlace>
 class SmallVector {
    public:
@@ -83,11 +80,6 @@ class SmallVector {
         if (count > capacity_) grow(count);
     }
 
-    /// Keeps the memory, for a list that fills again.
-    void drop_all() noexcept {
-        while (size_ > 0) pop_back();
-    }
-
     /// Also frees the memory.
     void clear() noexcept {
         if constexpr (!std::is_trivially_destructible_v<T>) {
@@ -115,7 +107,7 @@ class SmallVector {
         }
     }
 
-    [[gnu::cold, gnu::noinline]] void grow(std::size_t count) {
+    [[gnu::noinline]] void grow(std::size_t count) {
         const std::size_t capacity = std::max(count, 2 * size());
         static_assert(alignof(T) <= __STDCPP_DEFAULT_NEW_ALIGNMENT__);
         if (capacity > std::min<std::size_t>(UINT32_MAX, PTRDIFF_MAX / item_size)) throw std::bad_alloc{};

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <charconv>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -33,10 +34,8 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 }
 
 inline void add_once(std::vector<std::string>& sorted, const std::string& owner) {
-    if (std::binary_search(sorted.begin(), sorted.end(), owner)) return;
-    sorted.push_back(owner);
-    for (std::size_t i = sorted.size() - 1; i > 0 && owner < sorted[i - 1]; --i)
-        sorted[i].swap(sorted[i - 1]);
+    const auto place = std::lower_bound(sorted.begin(), sorted.end(), owner);
+    if (place == sorted.end() || *place != owner) sorted.insert(place, owner);
 }
 
 /// If the node has no key, its vote is the one that an attempt would get, as far as we can tell.
@@ -46,10 +45,9 @@ inline void add_once(std::vector<std::string>& sorted, const std::string& owner)
     if (ballot.values.size() != 2) return node;
     if (ballot.vote == Vote::granted) node.holder = std::exchange(node.report.detail, {});
     if (constexpr std::string_view readers = "readers "; node.holder.starts_with(readers)) {
-        const std::string_view rest = std::string_view{node.holder}.substr(readers.size());
-        std::uint64_t count = 0;
-        if (read_number(rest.substr(0, rest.find_first_not_of("0123456789")), count) && count <= UINT32_MAX)
-            node.readers = static_cast<std::uint32_t>(count);
+        std::uint32_t count = 0;
+        std::from_chars(node.holder.data() + readers.size(), node.holder.data() + node.holder.size(), count);
+        node.readers = count;
         for (std::size_t end = node.holder.rfind(' '); end >= readers.size(); end = node.holder.rfind(' ')) {
             add_once(node.reader_owners, shown_owner(std::string_view{node.holder}.substr(end + 1), options));
             node.holder.resize(end);
@@ -122,13 +120,12 @@ inline void conclude(Inspection& inspection) {
 [[nodiscard]] inline Inspection inspection_of(std::vector<NodeReport> reports, const Ballots& ballots,
                                               const Options& options) {
     Inspection inspection;
-    inspection.nodes = std::vector<Inspection::Node>(reports.size());
     for (std::size_t i = 0; i < reports.size(); ++i) {
-        inspection.nodes[i] = inspected_node(std::move(reports[i]), ballots[i], options);
+        inspection.nodes.push_back(inspected_node(std::move(reports[i]), ballots[i], options));
     }
     conclude(inspection);
     const auto cut = [](std::vector<std::string>& owners) {
-        while (owners.size() > reader_owners_max) owners.pop_back();
+        if (owners.size() > reader_owners_max) owners.resize(reader_owners_max);
     };
     cut(inspection.reader_owners);
     for (Inspection::Node& node : inspection.nodes) cut(node.reader_owners);
@@ -137,9 +134,8 @@ inline void conclude(Inspection& inspection) {
 
 /// Asks all nodes about a resource, and waits for every answer.
 template <class L = Lazy>
-[[gnu::cold]] Dependent<L, Task<Inspection>> gather_inspection(Scheduler& scheduler,
-                                                               const RoundFactory& rounds,
-                                                               std::string resource) {
+Dependent<L, Task<Inspection>> gather_inspection(Scheduler& scheduler, const RoundFactory& rounds,
+                                                 std::string resource) {
     const auto connect_by = scheduler.now() + scheduler.options().connect_timeout;
     const LockSpec spec{{std::move(resource)}, scheduler.options().fence_suffix};
     const auto peek = [&] { return rounds.ask(peek_command(spec), round_kinds::ask_all, {}); };

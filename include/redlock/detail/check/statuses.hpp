@@ -54,7 +54,7 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Asks all nodes for their time, unless Options::ask_nodes forbids it, and returns their statuses.
 template <class L = Lazy>
-[[gnu::cold]] Dependent<L, Task<std::vector<NodeStatus>>> gather_statuses(Scheduler& scheduler) {
+Dependent<L, Task<std::vector<NodeStatus>>> gather_statuses(Scheduler& scheduler) {
     const auto connect_by = scheduler.now() + scheduler.options().connect_timeout;
     co_await scheduler.next_turn(nullptr);
     if (scheduler.nodes().connect_quorum() == Sent::connecting)
@@ -64,9 +64,9 @@ template <class L = Lazy>
         time_command(),
         {round_kinds::ask_all, started, started + scheduler.deadlines().limit({}), Patience{}});
     if (scheduler.options().ask_nodes) co_await scheduler.verdict_of(round, nullptr);
-    std::vector<NodeStatus> statuses(scheduler.size());
+    std::vector<NodeStatus> statuses;
     for (std::size_t i = 0; i < scheduler.size(); ++i)
-        statuses[i] = status_of(scheduler, i, round->ballots[i]);
+        statuses.push_back(status_of(scheduler, i, round->ballots[i]));
     co_return statuses;
 }
 

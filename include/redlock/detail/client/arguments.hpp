@@ -59,8 +59,8 @@ inline constexpr std::size_t most_name_bytes = std::size_t{1} << 20U;
         return too_large("the names of the resources have ", bytes, " bytes in total", most_name_bytes);
     }
     if (names.size() == 1) return std::nullopt;
-    SmallVector<std::string_view, 6> sorted(names.size());
-    for (std::size_t i = 0; i < names.size(); ++i) sorted[i] = names[i];
+    SmallVector<std::string_view, 6> sorted;
+    for (const std::string& name : names) sorted.push_back(name);
     std::sort(sorted.begin(), sorted.end());
     for (std::size_t i = 1; i < sorted.size(); ++i) {
         if (sorted[i] == sorted[i - 1]) return invalid(joined({in_quotes(sorted[i]), " is listed twice"}));

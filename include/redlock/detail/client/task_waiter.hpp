@@ -2,6 +2,7 @@
 // Implements sync_wait(): a thread waits for a task, and meanwhile drives the Redlocks that the task uses.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <condition_variable>
 #include <cstddef>
@@ -84,9 +85,9 @@ class WorkQueue final : public Counted {
 
     void run_one_of(const void* owner) {
         std::unique_lock lock{mutex_};
-        for (auto item = work_.begin(); item != work_.end(); ++item) {
-            if (item->owner == owner) return run(item, lock);
-        }
+        const auto is_its = [owner](const Item& item) { return item.owner == owner; };
+        const auto found = std::find_if(work_.begin(), work_.end(), is_its);
+        if (found != work_.end()) run(found, lock);
     }
 
     /// Returns a token that stops when there is something to do.

@@ -11,10 +11,8 @@
 #include <vector>
 
 #include "redlock/detail/base/assert.hpp"
-#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/ring.hpp"
-#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/options.hpp"
@@ -134,7 +132,7 @@ class Inbox {
 
     /// Must precede the destruction of the call.
     void forget(Call& call) noexcept {
-        if (std::exchange(call.is_cancelling, false)) drop_equal(cancelled_, &call);
+        if (std::exchange(call.is_cancelling, false)) std::erase(cancelled_, &call);
     }
 
     /// Moves up to `most` entries into each of the driver's lists.
@@ -158,7 +156,7 @@ class Inbox {
    private:
     Ring<SuspendedPtr> started_;
     SuspendedPtr resumed_;  ///< a stack, linked through next_resumed
-    SmallVector<Call*, 4> cancelled_;
+    std::vector<Call*> cancelled_;
 };
 
 }}}  // namespace redlock::detail

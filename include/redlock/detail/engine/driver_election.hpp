@@ -10,11 +10,11 @@
 #include <mutex>
 #include <thread>
 #include <utility>
+#include <vector>
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/list.hpp"
 #include "redlock/detail/base/parking.hpp"
-#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/engine/call.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
@@ -105,7 +105,7 @@ class DriverElection {
     void unpark_finished() {
         REDLOCK_ASSERT(is_driver());
         for (std::condition_variable* spot : to_unpark_) spot->notify_one();
-        to_unpark_.drop_all();
+        to_unpark_.clear();
     }
 
     // ---- callbacks of asynchronous calls -----------------------------------------------------------
@@ -169,7 +169,7 @@ class DriverElection {
     std::atomic<bool> is_blocked_{false};
     List<Call> parked_;
     ParkingLot parking_lot_;
-    SmallVector<std::condition_variable*, 4> to_unpark_;  ///< driver only
+    std::vector<std::condition_variable*> to_unpark_;  ///< driver only
     List<Callback> for_any_;
     List<Callback> for_runners_;
 };

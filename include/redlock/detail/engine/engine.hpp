@@ -194,7 +194,7 @@ class Engine final : public Scheduler {
     /// Drives until the healthy nodes have answered or `until` has passed. If a release lacks a quorum, that
     /// deadline moves by close_timeout minus node_timeout. If thousands of releases wait for a slot, drain()
     /// continues as long as a quorum confirms them. No other thread may use the engine.
-    [[gnu::cold]] void drain(TimePoint until) noexcept;
+    void drain(TimePoint until) noexcept;
 
     /// After drain(): every present and future wait times out, and nothing more is sent.
     void end_waits() noexcept;

@@ -20,7 +20,6 @@
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/ignore_exceptions.hpp"
 #include "redlock/detail/base/ref.hpp"
-#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/threads.hpp"
 #include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/events.hpp"
@@ -76,7 +75,7 @@ class EventQueue final : public Counted {
         if (!wants_status_) return;
         try {
             const std::lock_guard lock{mutex_};
-            while (nodes_.size() <= i) nodes_.push_back({});
+            if (nodes_.size() <= i) nodes_.resize(i + 1);
             change(nodes_[i]);
         } catch (const std::exception&) {  // out of memory: the status omits the node
         }
@@ -90,12 +89,10 @@ class EventQueue final : public Counted {
     template <class E, class Fill>
     void post(void (Observer::*function)(const E&), const Fill& fill, LockSpecPtr spec = nullptr) noexcept {
         try {
-            auto* const typed = new Typed<E>{function};
-            Delivery delivery{typed};
-            fill(typed->value);
-            enqueue(std::move(delivery), typed->value, std::move(spec));
+            enqueue(Delivery{new Typed<E>{function, fill, std::move(spec)}});
         } catch (const std::exception&) {
-            count_missed();
+            const std::lock_guard lock{mutex_};
+            ++missed_;
         }
     }
 
@@ -121,20 +118,29 @@ class EventQueue final : public Counted {
     }
 
    private:
-    struct Queued : Counted {
-        [[gnu::noinline]] ~Queued() override = default;
+    struct Queued {
+        explicit Queued(LockSpecPtr of) noexcept : spec{std::move(of)} {}
+        Queued(const Queued&) = delete;
+        Queued& operator=(const Queued&) = delete;
+        virtual ~Queued() = default;
+
+        [[nodiscard]] virtual Event& event() noexcept = 0;
         virtual void deliver_to(Observer& observer) const = 0;
 
-        LockSpecPtr spec;  ///< may be null
+        const LockSpecPtr spec;  ///< may be null
     };
-    using Delivery = Ref<Queued>;
+    using Delivery = std::unique_ptr<Queued>;
 
     template <class E>
     struct Typed final : Queued {
         using Function = void (Observer::*)(const E&);
 
-        explicit Typed(Function which) : function{which} {}
+        template <class Fill>
+        Typed(Function which, const Fill& fill, LockSpecPtr of) : Queued{std::move(of)}, function{which} {
+            fill(value);
+        }
 
+        [[nodiscard]] Event& event() noexcept override { return value; }
         void deliver_to(Observer& observer) const override { (observer.*function)(value); }
 
         const Function function;
@@ -146,20 +152,13 @@ class EventQueue final : public Counted {
     static constexpr std::chrono::milliseconds burst{5};
     static constexpr std::chrono::seconds status_interval{1};
 
-    void count_missed() noexcept {
-        const std::lock_guard lock{mutex_};
-        ++missed_;
-    }
-
-    /// `delivery` owns `event`.
-    void enqueue(Delivery&& delivery, Event& event, LockSpecPtr&& spec) {
-        delivery->spec = std::move(spec);
+    void enqueue(Delivery delivery) {
         std::unique_lock lock{mutex_};
         if (queue_.size() >= most) {
             ++missed_;
             return;
         }
-        stamp(event);  // under the mutex, so that stamps follow the order of delivery
+        stamp(delivery->event());  // under the mutex, so that stamps follow the order of delivery
         queue_.push_back(std::move(delivery));
         wake(lock);
     }
@@ -269,7 +268,7 @@ class EventQueue final : public Counted {
     std::vector<Delivery> queue_;
     std::size_t missed_ = 0;
     std::list<Instant> held_since_;  ///< when each held lock began, oldest first
-    SmallVector<StatusEvent::Node, 1> nodes_;
+    std::vector<StatusEvent::Node> nodes_;
     Instant next_status_{};
     bool is_idle_ = false;  ///< the thread waits until it is notified
     bool is_closed_ = false;

@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "redlock/detail/base/format.hpp"
-#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
@@ -64,7 +63,7 @@ struct Rivals {
     const void* sole_local = nullptr;  ///< identifies the only rival, if that is a waiter of this process
 };
 /// In the order of the released list. It is empty if no resource has rivals.
-using RivalsByResource = SmallVector<std::optional<Rivals>, 1>;
+using RivalsByResource = std::vector<std::optional<Rivals>>;
 
 /// What the releasing process knows of a notified waiter.
 struct Notified {
@@ -88,8 +87,8 @@ template <class Identify>
             const Notified who = identify(values[i], values[i + 2]);
             if (!who.is_rival) with_local.push_back(resource);
             if (!who.is_rival || values[i + 3] >= called) continue;
-            while (all.size() < resources) all.push_back({});
-            if (!all[resource]) all[resource] = std::optional{Rivals{.sole_local = who.local}};
+            all.resize(resources);
+            if (!all[resource]) all[resource] = Rivals{.sole_local = who.local};
             Rivals& rivals = *all[resource];
             rivals.head_start =
                 std::max(rivals.head_start, std::chrono::milliseconds{values[i + 2] / serial_numbers});

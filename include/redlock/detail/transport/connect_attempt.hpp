@@ -190,7 +190,7 @@ class ConnectAttempt {
 
     /// Connects to the next address of the master that the seeds name. If there is none left, other seeds may
     /// name another address or another master.
-    [[gnu::cold]] void take_master() {
+    void take_master() {
         Discovery<System>& discovery = *route_.discovery;
         stage_ = Stage::asking;
         while (!discovery.is_asking()) {

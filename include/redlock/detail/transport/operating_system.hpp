@@ -172,7 +172,7 @@ struct OperatingSystem {
     [[nodiscard]] static SteadyTime now() noexcept { return std::chrono::steady_clock::now(); }
 
     [[nodiscard]] std::unique_ptr<ByteStream> connect(const HostPort& server) const {
-        return std::unique_ptr<ByteStream>{new Socket{server, *outer}};
+        return std::make_unique<Socket>(server, *outer);
     }
 
     [[nodiscard]] static LookupPtr look_up(const std::string& host) {

@@ -5,6 +5,7 @@
 #include <netdb.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cerrno>
@@ -22,7 +23,6 @@
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/ref.hpp"
-#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/system_errors.hpp"
 #include "redlock/detail/base/threads.hpp"
 #include "redlock/detail/platform/ip_address.hpp"
@@ -78,7 +78,7 @@ class Lookups {
                 },
                 "a thread for the lookup"));
         } catch (const std::exception& error) {
-            drop_equal(in_progress_, state);
+            std::erase(in_progress_, state);
             state->end({{}, std::string{words_for(error)}, true});
         }
         return state;
@@ -89,7 +89,7 @@ class Lookups {
    private:
     void forget(const StatePtr& state) {
         const std::lock_guard lock{mutex_};
-        drop_equal(in_progress_, state);
+        std::erase(in_progress_, state);
     }
 
     static LookupOutcome ask(const std::string& host) try {
@@ -119,7 +119,7 @@ class Lookups {
     }
 
     std::mutex mutex_;
-    SmallVector<StatePtr, 1> in_progress_;
+    std::vector<StatePtr> in_progress_;
 };
 
 /// The addresses of one server. Every connect resolves the name again and tries all addresses (R22). The
@@ -173,7 +173,7 @@ class Addresses {
         const auto lookup = std::move(lookup_);  // keeps `found` alive
         error = found->error;
         found_ = found->addresses;
-        drop_if(useless_, [this](const std::string& address) {  // DNS may keep changing
+        std::erase_if(useless_, [this](const std::string& address) {  // DNS may keep changing
             return !found_.empty() && !has_item(found_, address);
         });
         sort_few(found_, [this](const std::string& one, const std::string& other) {
@@ -195,7 +195,7 @@ class Addresses {
     /// Call when an established connection turns out to be unusable.
     void on_useless() {
         if (proven_.empty()) return;
-        drop_equal(useless_, proven_);
+        std::erase(useless_, proven_);
         useless_.push_back(std::exchange(proven_, {}));
     }
 
@@ -203,10 +203,8 @@ class Addresses {
     /// Addresses of a lower rank are tried first.
     [[nodiscard]] std::ptrdiff_t rank_of(const std::string& address) const noexcept {
         if (address == proven_) return -2;
-        for (std::size_t i = 0; i < useless_.size(); ++i) {
-            if (useless_[i] == address) return static_cast<std::ptrdiff_t>(i);
-        }
-        return -1;
+        const auto at = std::find(useless_.begin(), useless_.end(), address);
+        return at == useless_.end() ? -1 : at - useless_.begin();
     }
 
     System& system_;

@@ -8,11 +8,10 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "redlock/detail/base/format.hpp"
-#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/ref.hpp"
-#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/transport/credentials.hpp"
 #include "redlock/detail/transport/discovery/discovery.hpp"
 #include "redlock/detail/transport/login.hpp"
@@ -51,7 +50,7 @@ struct Route {
           addresses{machine, host_port_of(endpoint), wake_up},
           credentials{{endpoint.user(), endpoint.password()}} {
         if (endpoint.seeds().empty()) return;
-        discovery = make_ref<Discovery<System>>(machine, endpoint, credentials, options, wake_up);
+        discovery = std::make_unique<Discovery<System>>(machine, endpoint, credentials, options, wake_up);
     }
     Route(const Route&) = delete;
     Route& operator=(const Route&) = delete;
@@ -64,11 +63,11 @@ struct Route {
     const Ref<NodeMemory<System>> memory;
     Addresses<System> addresses;
     KnownCredentials credentials;
-    Ref<Discovery<System>> discovery{};  ///< null unless the node has seeds
+    std::unique_ptr<Discovery<System>> discovery{};  ///< null unless the node has seeds
     FormerConnections former{};
-    SmallVector<HostPort, 1> failed{};  ///< see note_failed(); the most recent comes last
-    std::string certificate_name{};     ///< the name to try first for the master's certificate
-    bool has_slow_master = false;       ///< the master was answering when the last connect timed out
+    std::vector<HostPort> failed{};  ///< see note_failed(); the most recent comes last
+    std::string certificate_name{};  ///< the name to try first for the master's certificate
+    bool has_slow_master = false;    ///< the master was answering when the last connect timed out
 
     /// Call when an established connection turns out to be unusable.
     void on_useless() {
@@ -85,8 +84,8 @@ struct Route {
     /// Later connects try this address of a master after the others.
     void note_failed(const HostPort& server) {
         constexpr std::size_t most = 16;
-        drop_equal(failed, server);
-        if (failed.size() == most) drop_at(failed, 0);
+        std::erase(failed, server);
+        if (failed.size() == most) failed.erase(failed.begin());
         failed.push_back(server);
     }
 

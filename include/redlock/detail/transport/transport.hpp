@@ -21,7 +21,6 @@
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/nodes/transport.hpp"
-#include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/transport/connection.hpp"
 #include "redlock/detail/transport/operating_system.hpp"
 #include "redlock/detail/transport/system.hpp"
@@ -41,8 +40,8 @@ class BasicTransport : public TransportBase {
         for (Endpoint& node : nodes) {
             check(node);
             if (!node.tag().empty()) tag_ = node.tag();
-            connections_.push_back(make_ref<Connection<System>>(system_, connections_.size(), std::move(node),
-                                                                options_, wake_up_));
+            connections_.push_back(std::make_unique<Connection<System>>(system_, connections_.size(),
+                                                                        std::move(node), options_, wake_up_));
         }
     }
 
@@ -134,7 +133,7 @@ class BasicTransport : public TransportBase {
         return count;
     }
 
-    [[gnu::cold]] void abandon() override {
+    void abandon() override {
         for (const ConnectionPtr& connection : connections_) connection->abandon();
         for (const ConnectionPtr& subscriber : subscribers_) subscriber->abandon();
     }
@@ -160,7 +159,7 @@ class BasicTransport : public TransportBase {
 
    private:
     using WakeUp = typename System::WakeUp;
-    using ConnectionPtr = Ref<Connection<System>>;
+    using ConnectionPtr = std::unique_ptr<Connection<System>>;
 
     void check(const Endpoint& node) const {
         if (!node.uses_tls() || options_.tls) return;
@@ -173,7 +172,7 @@ class BasicTransport : public TransportBase {
     /// Makes all copies of Options::credentials call the same object.
     [[nodiscard]] static Options with_one_callable(Options options) {
         if (!options.credentials) return options;
-        const auto shared = make_ref<CountedValue<CredentialsFunction>>(std::move(options.credentials));
+        const auto shared = std::make_shared<const CredentialsFunction>(std::move(options.credentials));
         options.credentials = [shared](const Endpoint& endpoint) { return (*shared)(endpoint); };
         return options;
     }
@@ -183,9 +182,9 @@ class BasicTransport : public TransportBase {
         subscribers_.clear();
         if (channel_.empty()) return;
         for (const auto& node : connections_) {
-            subscribers_.push_back(make_ref<Connection<System>>(system_, subscribers_.size(),
-                                                                node->route().endpoint, options_, wake_up_,
-                                                                node->route().memory, channel_));
+            subscribers_.push_back(
+                std::make_unique<Connection<System>>(system_, subscribers_.size(), node->route().endpoint,
+                                                     options_, wake_up_, node->route().memory, channel_));
         }
     }
 
@@ -215,10 +214,10 @@ class BasicTransport : public TransportBase {
     Options options_;
     std::string tag_;
     std::shared_ptr<WakeUp> wake_up_ = std::make_shared<WakeUp>();
-    PerNode<ConnectionPtr> connections_;
+    std::vector<ConnectionPtr> connections_;
     std::string channel_;
-    std::string wanted_channel_;          ///< takes effect at the next poll()
-    PerNode<ConnectionPtr> subscribers_;  ///< empty, or one per node
+    std::string wanted_channel_;              ///< takes effect at the next poll()
+    std::vector<ConnectionPtr> subscribers_;  ///< empty, or one per node
     Ref<PollSet> poll_set_ = make_ref<PollSet>();
 };
 

@@ -25,7 +25,6 @@
 #include "redlock/detail/base/growing_delay.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/loops.hpp"
-#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/lock/lease_events.hpp"
 #include "redlock/detail/lock/reporter.hpp"
@@ -258,10 +257,10 @@ class NodeQueue {
             const auto asked = std::clamp(std::chrono::ceil<std::chrono::milliseconds>(needed),
                                           std::chrono::milliseconds{1}, tuning::long_interval);
             const std::uint64_t number = waiter_number(++last_serial_, asked, waiter.spec->permits);
-            enlisted_.insert({number, &own});
+            enlisted_.emplace(number, &own);
             own.number_ = number;
         }
-        SmallVector<Yielded, 1> yielded;
+        std::vector<Yielded> yielded;
         for (const HeadStart& each : given)
             yielded.push_back({waiter.spec->permits != 0 ? each.permit : each.resource, each.counter});
         const TimePoint started = engine_.now();
@@ -361,7 +360,7 @@ class NodeQueue {
     /// Records why nodes refused. A node's last answer stands until it answers again, because the wait may
     /// end in the middle of a round.
     static void note_refusals(QueueEntry& own, const Ballots& ballots) {
-        if (own.refusals_.empty()) own.refusals_ = std::vector<std::string>(ballots.size());
+        own.refusals_.resize(ballots.size());
         for (std::size_t i = 0; i < ballots.size(); ++i) {
             const Vote vote = ballots[i].vote;
             if (vote == Vote::refused) own.refusals_[i] = ballots[i].text;

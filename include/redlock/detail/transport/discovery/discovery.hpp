@@ -17,8 +17,6 @@
 
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/hash.hpp"
-#include "redlock/detail/base/ref.hpp"
-#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/transport/credentials.hpp"
 #include "redlock/detail/transport/discovery/answers.hpp"
 #include "redlock/detail/transport/discovery/question.hpp"
@@ -41,7 +39,7 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 /// seed's name are tried. Connections to seeds that answered are kept for the next query. If the answer on a
 /// new connection is late, that connection gets one more query, because the seed may just be far away.
 template <class System>
-class Discovery final : public Counted {
+class Discovery {
    public:
     using WakeUp = typename System::WakeUp;
 
@@ -57,7 +55,7 @@ class Discovery final : public Counted {
         const std::size_t count = seeds_.size();
         for (std::size_t i = 0; i < count; ++i) {
             const Endpoint::Seed& seed = node.seeds()[i];
-            seeds_[i] = make_ref<Peer>(system, HostPort{seed.host, seed.port}, wake_up);
+            seeds_[i] = std::make_unique<Peer>(system, HostPort{seed.host, seed.port}, wake_up);
             order_[(i + 1) % count] = i;  // the first ask() rotates seed 0 to the front
         }
     }
@@ -187,7 +185,7 @@ class Discovery final : public Counted {
 
     enum class State : std::uint8_t { idle, looking_up, connecting, asking };
     using StreamPtr = std::unique_ptr<Stream>;
-    struct Peer final : Counted {
+    struct Peer {
         Peer(System& system, HostPort server, const std::shared_ptr<WakeUp>& wake_up)
             : addresses{system, std::move(server), wake_up} {}
 
@@ -452,7 +450,7 @@ class Discovery final : public Counted {
     System& system_;
     const Endpoint& node_;
     const Options& options_;
-    SmallVector<Ref<Peer>, 3> seeds_;
+    std::vector<std::unique_ptr<Peer>> seeds_;
     std::vector<std::size_t> order_;  ///< indices into seeds_, in the order of asking
     std::size_t current_ = 0;         ///< an index into seeds_
     std::size_t left_ = 0;            ///< seeds left in this query, including the current one

@@ -2,13 +2,13 @@
 // Chooses the master's next address during one connect, and the name that its certificate must have.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <string>
 #include <vector>
 
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/loops.hpp"
-#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/transport/discovery/master.hpp"
 #include "redlock/detail/transport/route.hpp"
@@ -75,7 +75,7 @@ class MasterSearch {
 
     /// Takes the current address off the list of failed ones, and keeps its certificate name for next time.
     void forgive() {
-        drop_equal(route_.failed, current_.server);
+        std::erase(route_.failed, current_.server);
         route_.certificate_name = names_[name_];
     }
 
@@ -93,23 +93,20 @@ class MasterSearch {
         add_once(names_, master.hostname);
         add_once(names_, current_.server.host);
         for (const Endpoint::Seed& seed : route_.endpoint.seeds()) add_once(names_, seed.host);
-        if (!has_item(names_, route_.certificate_name)) return;
-        while (names_.front() != route_.certificate_name) {  // rotate it to the front
-            for (std::size_t i = 1; i < names_.size(); ++i) names_[i - 1].swap(names_[i]);
-        }
+        std::rotate(names_.begin(), std::find(names_.begin(), names_.end(), route_.certificate_name),
+                    names_.end());
     }
 
     /// Returns 0 if the address has not failed, and a larger number for a more recent failure.
-    [[nodiscard]] std::size_t last_failure(const MasterAddress& address) const noexcept {
-        std::size_t place = route_.failed.size();
-        while (place > 0 && route_.failed[place - 1] != address.server) --place;
-        return place;
+    [[nodiscard]] std::ptrdiff_t last_failure(const MasterAddress& address) const noexcept {
+        const std::vector<HostPort>& failed = route_.failed;
+        return failed.rend() - std::find(failed.rbegin(), failed.rend(), address.server);
     }
 
     Route<System>& route_;
     MasterAddress current_{};
     bool has_more_ = false;
-    SmallVector<HostPort, 1> tried_;
+    std::vector<HostPort> tried_;
     std::vector<std::string> names_;
     std::size_t name_ = 0;  ///< an index into names_
 };
