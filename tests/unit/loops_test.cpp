@@ -44,16 +44,6 @@ TEST(Loops, remove_like_the_standard_algorithms) {
     }
 }
 
-TEST(Loops, remove_at_an_index_like_erase) {
-    for (const std::string& word : short_words()) {
-        for (std::size_t i = 0; i < word.size(); ++i) {
-            std::string ours = word;
-            drop_at(ours, i);
-            EXPECT_EQ(ours, std::string{word}.erase(i, 1)) << word;
-        }
-    }
-}
-
 TEST(Loops, sort_and_keep_the_order_of_equal_items) {
     const auto is_before = [](char one, char other) { return !is_an_a(other) && one < other; };
     for (const std::string& word : short_words()) {

@@ -56,13 +56,6 @@ std::size_t drop_equal(Vector& items, const Value& value) {
     return drop_if(items, [&](const auto& item) { return item == value; });
 }
 
-/// Removes the item at an index, and keeps the order.
-template <class Vector>
-void drop_at(Vector& items, std::size_t index) {
-    for (std::size_t i = index + 1; i < items.size(); ++i) items[i - 1] = std::move(items[i]);
-    items.pop_back();
-}
-
 /// A stable insertion sort. Its time is quadratic, so use it only for short lists, such as one item per node.
 template <class Vector, class Less>
 void sort_few(Vector& items, const Less& is_before) {

@@ -22,7 +22,6 @@
 #include <vector>
 
 #include "redlock/detail/base/assert.hpp"
-#include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/call.hpp"

@@ -2,7 +2,6 @@
 // What a call awaits before it sends; see AdmissionWindow.
 #pragma once
 
-#include <chrono>
 #include <coroutine>
 #include <cstddef>
 #include <cstdint>

@@ -23,7 +23,7 @@ class ArbiterChoice {
         const auto has = [&](Vote vote) {
             return any_of(votes, [&](const NodeReport& each) { return each.vote == vote; });
         };
-        if (silent_.empty()) silent_ = std::vector<bool>(votes.size());
+        silent_.resize(votes.size());
         const std::optional<std::size_t> last = std::exchange(node_, std::nullopt);
         if (last && votes[*last].vote == Vote::timeout) silent_[*last] = true;
         if ((has(Vote::granted) && has(Vote::denied)) || (last && silent_[*last]))

@@ -3,7 +3,6 @@
 // when to call Algorithm::acquire().
 #pragma once
 
-#include <algorithm>
 #include <chrono>
 #include <optional>
 #include <utility>

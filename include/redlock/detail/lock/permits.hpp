@@ -159,8 +159,7 @@ class Permits {
             const auto query = make_ref<VacancyQuery>();
             query->round = rounds_.ask(vacancies_command(*pool), round_kinds::ask_quorum, patience);
             start_detached(finish_query(pool, query), [](const Task<>& /*ended*/) {});
-            entry = queries_.emplace(pool->name(), nullptr).first;
-            entry->second = query;
+            entry = queries_.insert_or_assign(pool->name(), query).first;
         }
         entry->second->calls.push_back(answered);
         return entry->second;

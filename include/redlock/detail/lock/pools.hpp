@@ -194,7 +194,7 @@ class Pools {
     void enter(const LockSpec& spec) {
         const std::lock_guard lock{mutex_};
         Pool* pool = find(spec);
-        if (pool == nullptr) pool = &pools_.emplace(spec.name(), spec.permits).first->second;
+        if (pool == nullptr) pool = &pools_.try_emplace(spec.name(), spec.permits).first->second;
         ++pool->uses;
     }
 

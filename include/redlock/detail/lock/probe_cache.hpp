@@ -40,7 +40,7 @@ class ProbeCache {
     void note(const DeniedAttempt& attempt) noexcept try {
         const std::lock_guard lock{mutex_};
         if (entries_.size() == capacity_) entries_.clear();
-        const auto [entry, is_new] = entries_.insert({attempt.resources, Entry{}});
+        const auto [entry, is_new] = entries_.try_emplace(attempt.resources);
         Entry& known = entry->second;
         const bool may_be_same = !known.holder || !attempt.holder || known.holder == attempt.holder;
         known = {attempt.holder, !is_new && may_be_same};

@@ -21,7 +21,6 @@
 #include "redlock/detail/nodes/node.hpp"
 #include "redlock/detail/nodes/node_lists.hpp"
 #include "redlock/detail/nodes/round.hpp"
-#include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/protocol/command.hpp"
 #include "redlock/detail/protocol/errors.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
