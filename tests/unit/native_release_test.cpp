@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Tests when a node gets a conditional delete in place of the release script, and its bytes (R41).
-#include "redlock/detail/nodes/native_release.hpp"
+#include "redlock/detail/nodes/request_forms.hpp"
 
 #include <gtest/gtest.h>
 

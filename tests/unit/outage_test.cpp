@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Tables for when silent nodes end a wait.
-#include "redlock/detail/waiting/outage.hpp"
+#include "redlock/detail/waiting/local_queue.hpp"
 
 #include <gtest/gtest.h>
 

@@ -16,7 +16,7 @@
 #include "redlock/detail/lock/failures.hpp"
 #include "redlock/detail/will/execution.hpp"
 #include "redlock/detail/will/reading.hpp"
-#include "redlock/detail/will/report.hpp"
+#include "redlock/detail/will/will_file.hpp"
 #include "redlock/result.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {

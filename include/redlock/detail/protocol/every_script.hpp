@@ -11,7 +11,6 @@
 #include "redlock/detail/protocol/queue_scripts.hpp"
 #include "redlock/detail/protocol/reader_scripts.hpp"
 #include "redlock/detail/protocol/scripts.hpp"
-#include "redlock/detail/protocol/watch_script.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 

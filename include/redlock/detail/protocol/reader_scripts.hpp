@@ -314,4 +314,11 @@ inline constexpr Script leave_script{
     {fast_path::leave, lua::ask, lua::clock, lua::reading_in, lua::resources, lua::readers, lua::waiters,
      lua::notify_next, lua::writer_ahead, lua::wake, leave_text}};
 
+/// With this script a holder watches its nodes (R64).
+/// KEYS: one resource, and its set of readers if it is read. ARGV: token, mode. Returns 1 if the token holds
+/// the resource, and 0 otherwise. The script writes nothing, so it costs the node no fsync.
+inline constexpr std::string_view watch_text = R"(
+return holds(look(1)) and 1 or 0)";
+inline constexpr Script watch_script{19, {lua::ask, lua::clock, lua::reading_in, lua::resources, watch_text}};
+
 }}}  // namespace redlock::detail

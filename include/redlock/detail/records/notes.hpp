@@ -1,17 +1,77 @@
 // SPDX-License-Identifier: Apache-2.0
-// What other parts note in a Grant and in a Lease. No decision of the core depends on it.
+// What other parts, above all renewal/, note in a Grant and in a Lease. No decision of the core depends on
+// it.
 #pragma once
 
 #include <atomic>
 #include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <vector>
 
+#include "redlock/detail/base/list.hpp"
 #include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/stop_token.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/base/timers.hpp"
 #include "redlock/detail/records/key_records.hpp"
-#include "redlock/detail/records/renewal_state.hpp"
+#include "redlock/fwd.hpp"
 #include "redlock/result.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
+
+/// The ttl that the renewer asks for, and the time that the validity must not pass.
+struct Renewal {
+    std::chrono::milliseconds ttl;
+    TimePoint limit;
+};
+
+/// A request to be warned some time before a lease ends (R66).
+struct Margin {
+    std::chrono::milliseconds time{0};
+    bool is_before_limit = false;  ///< only the end at Renewal::limit counts
+    std::stop_source source{};
+};
+
+/// Guarded by the renewer's mutex. The Timer says when the renewer must next look at the lease.
+struct RenewalState : Timer {
+    std::optional<TimePoint> renew_at;  ///< empty if a renewal would gain nothing
+    std::uint32_t failures = 0;         ///< counts the tries since the last renewal was confirmed
+    SmallVector<Margin, 1> margins;     ///< those that have not fired
+    Lease* previous = nullptr;          ///< see RenewalGroup
+    Lease* next = nullptr;
+    bool is_late = false;  ///< the observer was notified that the renewal is late
+};
+
+/// The leases of one token that the renewer has. The renewer's mutex guards it.
+struct RenewalGroup {
+    List<Lease> renewed;                ///< the first one has the timer for check_at
+    List<Lease> watched;                ///< those without a Renewal
+    std::optional<TimePoint> check_at;  ///< when the repairer looks at the token, once
+    bool is_renewing = false;
+};
+
+/// What keeps one token's keys off a node that accepts others.
+struct Obstacle {
+    std::size_t node = 0;
+    std::uint32_t suspicions =
+        0;  ///< the node's, when it was found; a node that loses its data loses this too
+    std::optional<std::size_t>
+        resource;  ///< the one that has a foreign key; empty after an error about the keys
+    std::optional<std::int64_t> holder{};  ///< a digest of that key's value
+    std::uint32_t looks = 0;
+    std::optional<TimePoint> look_at{};  ///< empty while the node is being asked
+    bool may_be_gone = false;
+};
+
+/// What the repairer knows about one token. Driver only.
+struct RepairState {
+    std::vector<Obstacle> obstacles;  ///< usually empty
+    bool is_running = false;
+    bool is_confirmed = true;  ///< a quorum has granted or extended the lease since Repairer::end()
+};
 
 struct Round;
 

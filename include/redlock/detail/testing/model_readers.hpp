@@ -15,7 +15,6 @@
 
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/protocol/reader_scripts.hpp"
-#include "redlock/detail/protocol/watch_script.hpp"
 #include "redlock/detail/testing/model_channels.hpp"
 #include "redlock/detail/testing/model_store.hpp"
 #include "redlock/detail/testing/resp.hpp"

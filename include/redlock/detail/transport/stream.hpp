@@ -17,13 +17,47 @@
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/tls_faults.hpp"
 #include "redlock/detail/nodes/transport.hpp"
-#include "redlock/detail/transport/second_connect.hpp"
 #include "redlock/detail/transport/system.hpp"
 #include "redlock/detail/transport/tls_stream.hpp"
 #include "redlock/detail/transport/wire.hpp"
 #include "redlock/hiredis/api.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
+
+/// A second TCP handshake beside one that gets no answer (R22).
+/// The kernel resends a lost SYN only after a second, and by then the default connect_timeout is over. Only
+/// the TCP handshakes race, not the logins, because one login could kill the other's connection (R20).
+class SecondConnect {
+   public:
+    /// Call when the first connect starts. `until` is its deadline.
+    SecondConnect(HostPort server, SteadyTime now, SteadyTime until)
+        : server_{std::move(server)}, due_{now + (until - now) / 4} {}
+
+    /// Returns when to call start_if_due().
+    [[nodiscard]] SteadyTime due() const noexcept { return due_; }
+
+    template <class System>
+    void start_if_due(System& system, SteadyTime now) {
+        if (now < due_) return;
+        due_ = SteadyTime::max();
+        bytes_ = system.connect(server_);
+        if (!bytes_->error().empty()) bytes_.reset();
+    }
+
+    [[nodiscard]] bool has_started() const noexcept { return bytes_ != nullptr; }
+    /// Precondition of interest() and take(): has_started().
+    [[nodiscard]] pollfd interest() const noexcept { return {bytes_->fd(), POLLOUT, 0}; }
+    [[nodiscard]] std::unique_ptr<ByteStream> take() noexcept { return std::move(bytes_); }
+
+    void abandon() const noexcept {
+        if (bytes_) bytes_->abandon();
+    }
+
+   private:
+    HostPort server_;
+    SteadyTime due_;
+    std::unique_ptr<ByteStream> bytes_;
+};
 
 /// Keeps a Fault together with its text, which a Fault only points to.
 struct StoredFault {
