@@ -78,7 +78,7 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT REDLOCK_SANITIZE)
 endif()
 
 add_test(NAME header.each_alone_and_all_linked COMMAND redlock_header_tests)
-foreach(name IN ITEMS layers namespace suspending)
+foreach(name IN ITEMS core layers namespace suspending)
   add_test(NAME header.${name} COMMAND "${CMAKE_COMMAND}" "-DROOT=${root}/redlock" -P
                                        "${CMAKE_CURRENT_SOURCE_DIR}/${name}.cmake")
 endforeach()
@@ -86,7 +86,8 @@ add_test(NAME header.licence COMMAND "${CMAKE_COMMAND}" "-DROOT=${PROJECT_SOURCE
                                      "${CMAKE_CURRENT_SOURCE_DIR}/licence.cmake")
 add_test(NAME header.ctags COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/ctags.sh")
 set_tests_properties(header.ctags PROPERTIES LABELS header TIMEOUT 60 SKIP_RETURN_CODE 77)
-set_tests_properties(header.layers header.namespace header.suspending header.licence PROPERTIES LABELS header TIMEOUT 60)
+set_tests_properties(header.core header.layers header.namespace header.suspending header.licence
+                     PROPERTIES LABELS header TIMEOUT 60)
 set_property(TEST header.licence APPEND PROPERTY LABELS docs) # it reads every folder
 set_tests_properties(header.each_alone_and_all_linked PROPERTIES LABELS header-slow TIMEOUT 60)
 
@@ -119,6 +120,9 @@ if(REDLOCK_CLANG)
 else()
   redlock_not_built(header.warnings_of_clang header "clang++")
 endif()
+
+add_test(NAME header.forgeries COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/forgeries.sh" "${CMAKE_CXX_COMPILER}")
+set_tests_properties(header.forgeries PROPERTIES LABELS header TIMEOUT 120)
 
 # The compiler must warn if the result of one of these calls is ignored.
 set(call_admit "admit(\"a\", 1)")

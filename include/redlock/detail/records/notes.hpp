@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What other parts, above all renewal/, note in a Grant and in a Lease. No decision of the core depends on
-// it.
+// What renewal/ and other parts note in a Grant and in a Lease. No decision of the core depends on it.
 #pragma once
 
 #include <atomic>
