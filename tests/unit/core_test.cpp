@@ -106,6 +106,14 @@ TEST_F(Core, no_lease_for_another_spec) {
     EXPECT_TRUE(Lease::first(spec, *round, core.now()));
 }
 
+TEST_F(Core, R51_no_lease_for_a_permit_that_the_pool_does_not_have) {
+    const Spec pool = writing("name");
+    pool->permits = 2;
+    EXPECT_FALSE(core.acquire(pool, 10s));
+    EXPECT_FALSE(core.acquire(detail::permit_spec(pool, 2), 10s));
+    EXPECT_TRUE(core.acquire(detail::permit_spec(pool, 1), 10s));
+}
+
 TEST_F(Core, a_grant_has_one_first_lease) {
     const Spec spec = writing("name");
     const RoundPtr round = ask_for(spec);
@@ -239,6 +247,26 @@ TEST_F(Core, R48_only_a_reader_of_the_same_name_joins) {
     EXPECT_FALSE(lease->join(reading("other"), 10s, core.now(), core.options()));
     EXPECT_FALSE(lease->join(writing("name"), 10s, core.now(), core.options()));
     EXPECT_TRUE(lease->join(reading("name"), 10s, core.now(), core.options()));
+}
+
+TEST_F(Core, R48_a_token_is_not_handed_over_while_other_readers_use_it) {
+    const Spec spec = reading("name");
+    const LeasePtr first = core.acquire(spec, 10s);
+    const LeasePtr second = first->join(spec, 10s, core.now(), core.options());
+    EXPECT_FALSE(first->begin_hand_over(core.now()));
+    ASSERT_TRUE(second->leave_to_others(core.now()));
+    ASSERT_TRUE(first->take_token());
+    EXPECT_EQ(first->begin_hand_over(core.now()), detail::LeaseState::held);
+}
+
+TEST_F(Core, R49_every_release_keeps_the_minimum_time_of_holding) {
+    const Spec spec = writing("name");
+    const LeasePtr lease = core.acquire(spec, 10s);
+    lease->grant->keep_until = core.now() + 5s;
+    ASSERT_TRUE(core.ask(requests.release(*spec, lease->grant, /*notifies=*/false))->has_quorum());
+    EXPECT_FALSE(core.acquire(spec, 10s));
+    world.clock.advance(6s);
+    EXPECT_TRUE(core.acquire(spec, 10s));
 }
 
 TEST_F(Core, building_a_release_ends_every_lease_of_the_grant) {

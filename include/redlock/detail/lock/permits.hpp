@@ -77,16 +77,6 @@ class PermitChoice {
     unsigned retaken_ = 0;  ///< how often a permit was taken, then free, and then taken again
 };
 
-/// Returns the spec for one permit of a pool.
-[[nodiscard]] inline LockSpecPtr permit_spec(const LockSpecPtr& pool, std::size_t number) {
-    auto spec = make_ref<LockSpec>(*pool);
-    spec->resources.front() = permit_name(pool->resources.front(), number);
-    spec->permits = 0;
-    spec->pool = pool;
-    spec->permit = number;
-    return spec;
-}
-
 /// Thread-safe, unless noted.
 template <class = Lazy>
 class Permits {

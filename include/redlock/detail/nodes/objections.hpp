@@ -49,9 +49,9 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
     using Kind = Objection::Kind;
     switch (objection.kind) {
         case Kind::given_up: break;
-        case Kind::same_server: return std::string{same_server.text};
+        case Kind::twin: return std::string{same_server.text};
         case Kind::quarantine: return describe(objection.quarantine);
-        case Kind::role_unconfirmed: return std::string{role_unconfirmed.text};
+        case Kind::role: return std::string{role_unconfirmed.text};
         case Kind::clock_jump:
             return describe_jump(clock_watch.last_jump()->by, clock_watch.last_jump()->is_of_another_server);
         case Kind::data_lost: return "it may have lost its data since it said yes";

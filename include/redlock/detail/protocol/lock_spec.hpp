@@ -98,6 +98,8 @@ struct LockSpec final : Counted {
     [[nodiscard]] bool only_reads() const noexcept {
         return has_readers() && modes.find('0') == std::string::npos;
     }
+    /// Returns false for a pool, and for a permit that its pool does not have (R51).
+    [[nodiscard]] bool is_lockable() const noexcept { return pool ? permit < pool->permits : permits == 0; }
     /// Returns true if two calls with this spec exclude each other.
     [[nodiscard]] bool is_exclusive() const noexcept { return !only_reads() && permits == 0; }
     /// Returns true if several calls of this process may hold one lease together (R48).
@@ -114,5 +116,15 @@ struct LockSpec final : Counted {
     [[nodiscard]] bool has_queues() const noexcept { return !queue_suffix.empty(); }
     [[nodiscard]] std::size_t counter_count() const noexcept { return is_fenced() ? resources.size() : 0; }
 };
+
+/// Returns the spec for one permit of a pool.
+[[nodiscard]] inline LockSpecPtr permit_spec(const LockSpecPtr& pool, std::size_t number) {
+    auto spec = make_ref<LockSpec>(*pool);
+    spec->resources.front() = permit_name(pool->resources.front(), number);
+    spec->permits = 0;
+    spec->pool = pool;
+    spec->permit = number;
+    return spec;
+}
 
 }}}  // namespace redlock::detail
