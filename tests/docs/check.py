@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Checks docs/internals/rules.md and docs/internals/architecture.md against the code.
+"""Checks rules.md, core.md and architecture.md in docs/internals against the code.
 
   check.py [ROOT]    prints the problems, and fails if there are any
 
@@ -18,6 +18,7 @@ import sys
 
 RULES = "docs/internals/rules.md"
 ARCHITECTURE = "docs/internals/architecture.md"
+CORE = "docs/internals/core.md"
 MUTANTS = "tests/mutants/mutants.list"
 HEADERS = "include/redlock/"
 
@@ -30,7 +31,8 @@ TITLE_WORDS_MAX = 6
 
 NAMED_RULE = re.compile(r"(?<![A-Za-z0-9_])R(\d+)(?![A-Za-z0-9])")
 DEFINED_RULE = re.compile(r'- (?:<a id="(?P<anchor>\w*)"></a>)?\*\*R(?P<number>\d+)(?:: (?P<title>[^*]*)\.)?\*\*')
-DETAIL = re.compile(r"  - (code|tests|mutants): ")
+DETAIL = re.compile(r"  - (safety|code|tests|mutants): ")
+SAFETY = re.compile(r"(core|trusted|liveness)([,;] |$)")
 TEST = re.compile(r"^(?:TYPED_)?TEST(?:_F|_P)?\(\s*(\w+)\s*,\s*(\w+)\s*\)", re.MULTILINE)
 QUOTED = re.compile(r"`([^`]+)`")
 
@@ -54,6 +56,7 @@ class Rule:
     anchor: str
     title: str
     sentence: str
+    safety: str = ""
     code: str = ""
     tests: str = ""
     mutants: str = ""
@@ -140,8 +143,10 @@ def wrong_rule(texts, rule, mutants):
         yield f'expected the anchor <a id="r{rule.number}"></a>'
     if not 0 < len(rule.title.split()) <= TITLE_WORDS_MAX:
         yield f"expected a title of 1 to {TITLE_WORDS_MAX} words, as in **R{rule.number}: Title.**"
+    if not SAFETY.match(rule.safety):
+        yield "safety: expected core, trusted or liveness"
     references = {field: QUOTED.findall(getattr(rule, field)) for field in ("code", "tests", "mutants")}
-    for reference in references["code"]:
+    for reference in references["code"] + QUOTED.findall(rule.safety):
         yield from missing_name(texts, reference)
     for reference in references["tests"]:
         yield from missing_test(texts, reference)
@@ -163,6 +168,21 @@ def wrong_rules(texts):
     for rule in rules:
         for problem in wrong_rule(texts, rule, mutants):
             yield f"{RULES}: R{rule.number}: {problem}"
+
+
+# ---- the core --------------------------------------------------------------------------------------------
+
+
+def wrong_core(texts):
+    """The page must name only code that exists, and each header of the core."""
+    named = QUOTED.findall(texts[CORE])
+    for reference in named:
+        if re.fullmatch(r"[A-Z]\w*::\w+", reference):
+            yield from (f"{CORE}: {problem}" for problem in missing_name(texts, reference))
+    for path in texts:
+        folder, _, name = path.rpartition("/")
+        if folder == HEADERS + "detail/core" and name not in named:
+            yield f"{CORE}: {name} is not in the reading order"
 
 
 # ---- architecture ----------------------------------------------------------------------------------------
@@ -221,13 +241,13 @@ def wrong_architecture(texts):
 
 
 def problems_of(texts):
-    return [*wrong_rules(texts), *wrong_architecture(texts)]
+    return [*wrong_rules(texts), *wrong_core(texts), *wrong_architecture(texts)]
 
 
 def main():
     root = pathlib.Path(sys.argv[1]) if len(sys.argv) > 1 else pathlib.Path(__file__).resolve().parents[2]
     texts = read_tree(root)
-    missing = [path for path in (RULES, ARCHITECTURE, MUTANTS) if path not in texts]
+    missing = [path for path in (RULES, CORE, ARCHITECTURE, MUTANTS) if path not in texts]
     problems = [f"there is no {path} in {root}" for path in missing] or problems_of(texts)
     for problem in problems:
         print(problem)
