@@ -239,6 +239,7 @@ TEST_F(Core, R48_a_writer_follows_no_renewal) {
 TEST_F(Core, R38_a_lease_is_not_passed_on_to_another_name) {
     const LeasePtr lease = core.acquire(writing("name"), 10s);
     EXPECT_FALSE(lease->pass_on(writing("other"), 10s, core.now(), core.options()));
+    EXPECT_FALSE(lease->pass_on(fenced("name"), 10s, core.now(), core.options()));
     EXPECT_TRUE(lease->pass_on(writing("name"), 10s, core.now(), core.options()));
 }
 
@@ -257,6 +258,14 @@ TEST_F(Core, R48_a_token_is_not_handed_over_while_other_readers_use_it) {
     ASSERT_TRUE(second->leave_to_others(core.now()));
     ASSERT_TRUE(first->take_token());
     EXPECT_EQ(first->begin_hand_over(core.now()), detail::LeaseState::held);
+}
+
+TEST_F(Core, R16_no_release_deletes_keys_that_were_handed_over) {
+    const Spec spec = writing("name");
+    const LeasePtr lease = core.acquire(spec, 10s);
+    ASSERT_EQ(lease->begin_hand_over(core.now()), detail::LeaseState::held);
+    core.ask(requests.release(*lease));
+    EXPECT_FALSE(core.acquire(spec, 10s));
 }
 
 TEST_F(Core, R49_every_release_keeps_the_minimum_time_of_holding) {
@@ -297,6 +306,7 @@ TEST_F(Core, R52_a_raise_below_the_ceiling_is_refused) {
     const std::int64_t ceiling = lease->ceilings()[0];
     begin_change(*lease);
     EXPECT_FALSE(lease->begin_raise(ceiling - 1, core.now()));
+    EXPECT_FALSE(lease->begin_raise(ceiling, core.now())) << "that would not bar a late shortening";
     ASSERT_TRUE(core.ask(requests.confirm(*lease))->has_quorum());
     expect_counters(ceiling);
     EXPECT_TRUE(lease->begin_raise(ceiling + 5, core.now()));

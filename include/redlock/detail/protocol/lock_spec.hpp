@@ -92,7 +92,8 @@ struct LockSpec final : Counted {
 
     [[nodiscard]] SpecName name() const { return {resources, modes, permits}; }
     [[nodiscard]] bool has_name_of(const LockSpec& other) const noexcept {
-        return resources == other.resources && modes == other.modes && permits == other.permits;
+        return resources == other.resources && modes == other.modes && fence_suffix == other.fence_suffix &&
+               permits == other.permits;
     }
     [[nodiscard]] bool has_readers() const noexcept { return !modes.empty(); }
     [[nodiscard]] bool only_reads() const noexcept {
