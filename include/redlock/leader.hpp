@@ -18,7 +18,7 @@
 
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/stop_token.hpp"
-#include "redlock/detail/protocol/margin.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/inspect.hpp"
 #include "redlock/lock.hpp"
 #include "redlock/options.hpp"

@@ -11,7 +11,7 @@
 #include <variant>
 
 #include <redlock/detail/base/format.hpp>
-#include <redlock/detail/protocol/margin.hpp>
+#include <redlock/detail/protocol/quorum.hpp>
 #include <redlock/observer.hpp>
 #include <redlock/redlock.hpp>
 

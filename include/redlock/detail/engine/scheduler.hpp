@@ -22,7 +22,6 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/base/timers.hpp"
 #include "redlock/detail/engine/call.hpp"
-#include "redlock/detail/engine/engine_events.hpp"
 #include "redlock/detail/engine/window.hpp"
 #include "redlock/detail/nodes/context.hpp"
 #include "redlock/detail/nodes/deadlines.hpp"
@@ -33,8 +32,30 @@
 #include "redlock/detail/protocol/backlog_shares.hpp"
 #include "redlock/options.hpp"
 #include "redlock/task.hpp"
+#include "redlock/version.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
+
+/// The events that the engine reports to the layers above it.
+/// Locker forwards these events to the waiters and to NodeWatch, and Client forwards them to its background
+/// thread. The caller holds no mutex. By default an event is ignored.
+struct EngineEvents {
+    EngineEvents() = default;
+    EngineEvents(const EngineEvents&) = delete;
+    EngineEvents& operator=(const EngineEvents&) = delete;
+    virtual ~EngineEvents() = default;
+
+    /// A notice for a waiter has arrived. Driver only.
+    virtual void on_notice(std::size_t /*node*/, std::string_view /*payload*/) {}
+    /// A node has a new connection. Driver only.
+    virtual void on_login(std::size_t /*node*/) {}
+    /// The first background task has started, or the last one has ended.
+    virtual void on_background_tasks_changed() noexcept {}
+    /// The driver starts a turn.
+    virtual void on_turn() {}
+    /// The last caller leaves the engine, which is not idle yet: another thread must drive.
+    virtual void on_unfinished() noexcept {}
+};
 
 class Scheduler : protected TransportEvents, private NodesEvents {
    public:

@@ -2,6 +2,7 @@
 // Counts votes, and computes how long a lease is valid.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -96,5 +97,13 @@ class Tally {
     std::size_t denied_ = 0;
     std::size_t quorum_;
 };
+
+/// Returns the longest margin that a healthy renewed lock never reaches. Its renewal is sent when two thirds
+/// of the validity are left, and needs time for the answers.
+[[nodiscard]] inline std::chrono::milliseconds longest_margin(std::chrono::milliseconds ttl,
+                                                              const Options& options) noexcept {
+    const auto left = std::chrono::floor<std::chrono::milliseconds>(2 * (validity_of(ttl, {}, options) / 3));
+    return std::max(left - options.node_timeout, std::chrono::milliseconds{0});
+}
 
 }}}  // namespace redlock::detail

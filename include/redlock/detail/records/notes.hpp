@@ -55,10 +55,8 @@ struct RenewalGroup {
 /// What keeps one token's keys off a node that accepts others.
 struct Obstacle {
     std::size_t node = 0;
-    std::uint32_t suspicions =
-        0;  ///< the node's, when it was found; a node that loses its data loses this too
-    std::optional<std::size_t>
-        resource;  ///< the one that has a foreign key; empty after an error about the keys
+    std::uint32_t suspicions = 0;          ///< the node's, when it was found; it is lost with the node's data
+    std::optional<std::size_t> resource;   ///< the one with a foreign key; empty after an error
     std::optional<std::int64_t> holder{};  ///< a digest of that key's value
     std::uint32_t looks = 0;
     std::optional<TimePoint> look_at{};  ///< empty while the node is being asked
