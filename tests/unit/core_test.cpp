@@ -114,6 +114,14 @@ TEST_F(Core, R51_no_lease_for_a_permit_that_the_pool_does_not_have) {
     EXPECT_TRUE(core.acquire(detail::permit_spec(pool, 1), 10s));
 }
 
+TEST_F(Core, no_lease_for_an_attempt_that_was_undone) {
+    const Spec spec = writing("name");
+    const RoundPtr round = ask_for(spec);
+    ASSERT_TRUE(round->has_quorum());
+    static_cast<void>(requests.release(*spec, round->stamp.grant, /*notifies=*/false));
+    EXPECT_FALSE(Lease::first(spec, *round, core.now()));
+}
+
 TEST_F(Core, a_grant_has_one_first_lease) {
     const Spec spec = writing("name");
     const RoundPtr round = ask_for(spec);
