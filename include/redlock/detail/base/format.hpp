@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <charconv>
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
@@ -10,6 +11,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <system_error>
 
 #include "redlock/version.hpp"
 
@@ -31,9 +33,9 @@ class Part {
     [[gnu::noinline]] Part(const char* text) noexcept : text_{text} {}
     Part(const std::string& text) noexcept : text_{text} {}
     template <std::integral Number>
-    Part(Number number) noexcept {
-        write(number < 0 ? 0 - static_cast<std::uint64_t>(number) : static_cast<std::uint64_t>(number),
-              number < 0);
+    [[gnu::noinline]] Part(Number number) noexcept {
+        const char* const end = std::to_chars(digits_, digits_ + sizeof digits_, +number).ptr;
+        text_ = {digits_, static_cast<std::size_t>(end - digits_)};
     }
     // NOLINTEND(google-explicit-constructor)
     Part(const Part&) = delete;
@@ -43,16 +45,6 @@ class Part {
     [[nodiscard]] std::string_view text() const noexcept { return text_; }
 
    private:
-    [[gnu::noinline]] void write(std::uint64_t magnitude, bool is_negative) noexcept {
-        std::size_t begin = sizeof digits_;
-        do {
-            digits_[--begin] = static_cast<char>('0' + magnitude % 10);
-            magnitude /= 10;
-        } while (magnitude != 0);
-        if (is_negative) digits_[--begin] = '-';
-        text_ = {digits_ + begin, sizeof digits_ - begin};
-    }
-
     char digits_[21]{};  // holds the text of a number
     std::string_view text_;
 };
@@ -67,15 +59,10 @@ class Part {
 
 /// Parses an unsigned decimal number. Returns false if `digits` has other characters or the value overflows.
 [[nodiscard]] inline bool read_number(std::string_view digits, std::uint64_t& number) noexcept {
-    constexpr std::uint64_t most = ~std::uint64_t{0};
     number = 0;
-    for (const char c : digits) {
-        if (c < '0' || c > '9') return false;
-        const auto digit = static_cast<std::uint64_t>(c - '0');
-        if (number > (most - digit) / 10) return false;
-        number = number * 10 + digit;
-    }
-    return !digits.empty();
+    const char* const end = digits.data() + digits.size();
+    const auto [stop, error] = std::from_chars(digits.data(), end, number);
+    return error == std::errc{} && stop == end;
 }
 
 /// Quotes a name for a message, truncating a long one.

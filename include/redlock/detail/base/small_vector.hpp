@@ -85,7 +85,9 @@ class SmallVector {
         if constexpr (!std::is_trivially_destructible_v<T>) {
             for (std::uint32_t i = 0; i < size_; ++i) data_[i].~T();
         }
-        if (capacity_ != InPlace) ::operator delete(data_);
+        size_ = 0;
+        if (capacity_ == InPlace) return;
+        ::operator delete(data_);
         reset();
     }
 
@@ -122,7 +124,7 @@ class SmallVector {
 
     void move_elements_to(T* place) noexcept {
         if constexpr (std::is_trivially_copyable_v<T>) {
-            std::memcpy(static_cast<void*>(place), data_, size() * item_size);
+            if (!empty()) std::memcpy(static_cast<void*>(place), data_, size() * item_size);
         } else {
             for (T& element : *this) ::new (place++) T(std::move(element));
         }
