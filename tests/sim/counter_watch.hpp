@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Checks what one request does to the expiry of its fencing counters (R72).
+// Checks what one request does to the value and the expiry of its fencing counters (R52, R72).
 #pragma once
 
 #include <cstddef>
@@ -30,8 +30,7 @@ class CounterWatch {
    public:
     /// Construct it before the request runs.
     CounterWatch(ModelStore& store, ModelRedis::Words words, CounterRecords& records) : store_{store} {
-        if (!words[0].starts_with("EVAL") || words.size() < 3) return;
-        const auto keys = words.subspan(3, static_cast<std::size_t>(ModelStore::number(words[2])));
+        const ModelRedis::Words keys = keys_of(words);
         for (const std::string_view key : keys) {
             if (!key.ends_with("fence")) continue;
             const std::string_view resource = keys[counters_.size()];
@@ -49,6 +48,7 @@ class CounterWatch {
         for (const Counter& counter : counters_) {
             const std::optional<std::int64_t> value = store_.counter_at(counter.key);
             counter.record->last = value.value_or(0);
+            if (value < counter.value) return "a request has lowered a counter";
             if (!store_.exists(counter.key)) continue;
             if (end_of(counter.key) < counter.end) return "a request has lowered the expiry of a counter";
             const bool is_used = end_of(counter.resource) > counter.lease_end || value != counter.value;
@@ -67,6 +67,12 @@ class CounterWatch {
         std::optional<std::int64_t> value;
         CounterRecord* record;
     };
+
+    /// Any word of a plain command may be a key.
+    [[nodiscard]] static ModelRedis::Words keys_of(ModelRedis::Words words) {
+        if (!words[0].starts_with("EVAL") || words.size() < 3) return words.subspan(1);
+        return words.subspan(3, static_cast<std::size_t>(ModelStore::number(words[2])));
+    }
 
     [[nodiscard]] std::int64_t end_of(std::string_view key) const {
         const ModelStore::Entry* entry = store_.find(key);

@@ -17,7 +17,7 @@ enum class Property : std::uint8_t {
     progress,
     loss_reported,    ///< a quorum's no loses the lock for all holders; lost() comes by the validity's end
     fencing,          ///< tokens are unique, and increase from one acquisition to the next
-    counter_lasts,    ///< a counter outlives the leases that use it, and no request lowers its expiry
+    counter_lasts,    ///< a counter outlives its leases, and no request lowers its value or its expiry
     service,          ///< a node votes again within a bounded time after its fault ends
     few_connects,     ///< the number of connects to a node per second is bounded
     no_secrets,       ///< no message reveals a password

@@ -317,6 +317,30 @@ TEST(Excuses, do_not_cover_a_second_holder_beside_another_lease) {
 
 // ---- the simulator itself ---------------------------------------------------------------------------------
 
+// Returns what a request does wrong on a node that has the key "red" for "ours", and a counter of 1000.
+std::string_view counter_fault_of(const std::vector<std::string_view>& request) {
+    const Instant now{0};
+    SimNode node{0, Pace{0}, now};
+    ModelStore& store = node.redis().store();
+    store.set_time(node.wall_us());
+    store.put("red", "ours", store.in_ms("1000"));
+    store.put_counter("red-fence", "1000", "600000", "red");
+    EXPECT_NE(node.execute(request).kind, ModelReply::Kind::error);
+    return node.counter_fault();
+}
+
+// The script trusts the number of a raise.
+TEST(Counters, may_not_be_lowered_by_any_request) {
+    const std::string extend{redlock::detail::text_of(redlock::detail::extend_script)};
+    const auto raise_to = [&](std::string_view number) {
+        return counter_fault_of(
+            {"EVAL", extend, "2", "red", "red-fence", "ours", "1000", "600000", "1000", number});
+    };
+    EXPECT_EQ(raise_to("1001"), "");
+    EXPECT_EQ(raise_to("999"), "a request has lowered a counter");
+    EXPECT_EQ(counter_fault_of({"DEL", "red-fence"}), "a request has lowered a counter");
+}
+
 // Returns the totals of so many schedules, the last few of which violate the property.
 Totals with_violations(Property property, std::size_t violations, std::size_t schedules) {
     Totals totals;

@@ -54,6 +54,7 @@ class World {
 
     Outcome run() {
         live();
+        check_counters();
         outcome_.violation = history_.violation();
         outcome_.acquired = history_.acquired_count();
         outcome_.kept = kept_.count();
@@ -431,12 +432,16 @@ class World {
         }
     }
 
-    void step(std::uint32_t index) {
-        Client& client = clients_[index];
-        for (SimNode& node : network_.nodes()) {
+    void check_counters() {
+        for (const SimNode& node : network_.nodes()) {
             if (!node.counter_fault().empty())
                 history_.report(Property::counter_lasts, std::string{node.counter_fault()});
         }
+    }
+
+    void step(std::uint32_t index) {
+        Client& client = clients_[index];
+        check_counters();
         if (const auto& breach = network_.breach()) history_.report(breach->first, breach->second);
         client.step();
         const Instant wake_at = client.next_wake();
