@@ -44,12 +44,14 @@ struct Redirections {
 struct ReaderCounts {
     std::size_t side_by_side = 0;  ///< readers beside another client's
     std::size_t joined = 0;
+    std::size_t followed = 0;  ///< leases that another reader's renewal has prolonged
     std::size_t shares = 0;
     std::size_t permits = 0;
 
     void add(const ReaderCounts& other) noexcept {
         side_by_side += other.side_by_side;
         joined += other.joined;
+        followed += other.followed;
         shares += other.shares;
         permits += other.permits;
     }

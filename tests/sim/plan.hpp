@@ -306,6 +306,7 @@ struct Plan {
     /// A client holds more locks than the backlog allows requests.
     bool hoards = false;
     bool is_hot = false;             ///< a client's workers pass one lock on to each other
+    bool reads_in_groups = false;    ///< several readers of a client renew one token
     bool decides = false;            ///< RetryPolicy::decide chooses the delays, and may be slow
     bool holds_to_the_end = false;   ///< every lease lasts ttl_max and is held until it expires
     bool hides_run_ids = false;      ///< INFO is forbidden, so connections cannot kill their predecessors
@@ -495,6 +496,7 @@ class Planner {
         if (plan_.hands_over) plan_.operation_count += 2;
         plan_.awaits = plan_.seed % (every / 2) == 0;  // includes half of the plans that hand over
         plan_.hoards = plan_.broken == Broken::none && plan_.seed % (every * 4) == 1;
+        plan_.reads_in_groups = plan_.has_readers() && plan_.seed % (every / 2) == 1;
         plan_.is_hot = plan_.seed % every >= every - 2;
         if (!plan_.is_hot) return;
         plan_.decides = plan_.seed % (2 * every) == every - 2;

@@ -123,7 +123,7 @@ void expect_substance(const Totals& totals, const Schedule& first) {
                       10U);
             return;
         case Family::readers:
-            EXPECT_GT(std::min({read.side_by_side, read.joined, read.shares, read.permits}),
+            EXPECT_GT(std::min({read.side_by_side, read.joined, read.followed, read.shares, read.permits}),
                       totals.schedules / 10);
             return;
         case Family::keeping: EXPECT_GT(totals.kept, totals.schedules); return;
