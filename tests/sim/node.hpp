@@ -60,6 +60,7 @@ class SimNode {
 
     [[nodiscard]] ModelRedis& redis() noexcept { return redis_; }
     [[nodiscard]] std::int64_t wall_us() const noexcept { return time_.wall_us(*now_); }
+    [[nodiscard]] std::int64_t wall_us(Instant at) const noexcept { return time_.wall_us(at); }
     [[nodiscard]] bool is_up() const noexcept { return down_ == 0; }
     /// Returns the earliest time at which the process can run a request that is there now.
     [[nodiscard]] Instant free_at() const noexcept { return std::max(hung_until_, disk_.next_batch(*now_)); }

@@ -95,6 +95,11 @@ struct Fault {
         return kind == Kind::crash_keep || kind == Kind::crash_lose;
     }
 
+    [[nodiscard]] bool loses_data() const noexcept {
+        return kind == Kind::crash_lose || kind == Kind::crash_undo || kind == Kind::failover ||
+               kind == Kind::resync || kind == Kind::migration;
+    }
+
     /// The variant of `refuse` in which the node is full, and refuses only what needs memory.
     static constexpr std::int64_t out_of_memory = 4;
     [[nodiscard]] bool is_full_node() const noexcept {
@@ -336,6 +341,8 @@ struct Plan {
     bool renews = false;
     bool exits = false;    ///< it leaves the release to the destructors
     bool has_log = false;  ///< the clients have an observer, as in production
+    /// Only the properties for which is_of_safety() is true count, and `running`. See tests/boundary.
+    bool checks_safety_alone = false;
 
     Depth depth = Depth::messages;
     Wiring wiring;
@@ -389,10 +396,7 @@ struct Plan {
         const bool all_listen = !hides_run_ids || !wiring.has_replica_beside();
         return faults.empty() && options.notify && has_silent == calls_nobody.end() && all_vote && all_listen;
     }
-    [[nodiscard]] bool may_forget() const {
-        return has(Fault::Kind::crash_lose) || has(Fault::Kind::crash_undo) || has(Fault::Kind::failover) ||
-               has(Fault::Kind::resync) || has(Fault::Kind::migration);
-    }
+    [[nodiscard]] bool may_forget() const { return std::ranges::any_of(faults, &Fault::loses_data); }
 
     /// Returns false if an assumption of the algorithm is broken on purpose, so that exclusion may fail.
     [[nodiscard]] bool is_sound() const {

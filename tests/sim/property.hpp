@@ -38,6 +38,7 @@ enum class Property : std::uint8_t {
     order,            ///< the readers and writers of a process are served in order, or in phases
     no_starvation,    ///< busy processes let a waiter of another process have its turn, however far away
     survives,         ///< with a healthy majority, calls get through the ordinary troubles of a network
+    covered,          ///< a quorum keeps a valid lease's keys until its end
     running,          ///< the simulation terminates
 };
 
@@ -70,9 +71,17 @@ enum class Property : std::uint8_t {
         case Property::order: return "order";
         case Property::no_starvation: return "no_starvation";
         case Property::survives: return "survives";
+        case Property::covered: return "covered";
         case Property::running: return "running";
     }
     return {};
+}
+
+/// These must hold whatever the code outside the library's core does.
+[[nodiscard]] constexpr bool is_of_safety(Property property) noexcept {
+    return property == Property::exclusion || property == Property::few_permits ||
+           property == Property::fencing || property == Property::counter_lasts ||
+           property == Property::covered;
 }
 
 /// Random pauses and random choices of a permit decide these, so an unlucky schedule may *miss* them. All

@@ -49,7 +49,8 @@ Outcome run_world(const Plan& plan, bool with_timeline) {
 }
 
 /// Runs a further world of a schedule. Its outcome takes over if it has more to tell.
-void go_on(Outcome& outcome, const Plan& plan, bool with_timeline) {
+void go_on(Outcome& outcome, Plan plan, bool with_timeline, const Adapt& adapt) {
+    if (adapt) adapt(plan);
     Outcome next = run_world(plan, with_timeline);
     outcome.lasted += next.lasted;
     if (next.violation || next.excuses.contains(Excuse::far_contender)) std::swap(outcome, next);
@@ -74,15 +75,16 @@ Plan plan_of(const Schedule& schedule) {
     return plan;
 }
 
-Outcome run(const Plan& plan, bool with_timeline) {
+Outcome run(const Plan& plan, bool with_timeline, const Adapt& adapt_further) {
 #ifdef REDLOCK_ASSERTIONS
     detail::on_mark = [](const char* name) { marks.insert(name); };
 #endif
     marks.clear();
     Outcome outcome = run_world(plan, with_timeline);
-    if (!outcome.violation && plan.ends_with_race) go_on(outcome, race_after(plan), with_timeline);
+    if (!outcome.violation && plan.ends_with_race)
+        go_on(outcome, race_after(plan), with_timeline, adapt_further);
     if (!outcome.violation && ShorteningPlanner::follows(plan))
-        go_on(outcome, ShorteningPlanner{plan}.draw(), with_timeline);
+        go_on(outcome, ShorteningPlanner{plan}.draw(), with_timeline, adapt_further);
     outcome.marks = marks;
     return outcome;
 }

@@ -20,7 +20,10 @@ namespace redlock::sim {
 
 [[nodiscard]] Plan plan_of(const Schedule& schedule);
 
-[[nodiscard]] Outcome run(const Plan& plan, bool with_timeline = false);
+using Adapt = std::function<void(Plan&)>;
+
+/// Further worlds may follow the plan's own, such as a race. `adapt_further` may change their plans.
+[[nodiscard]] Outcome run(const Plan& plan, bool with_timeline = false, const Adapt& adapt_further = {});
 /// Runs a schedule at Depth::streams.
 [[nodiscard]] Outcome run_on_streams(const Plan& plan, bool with_timeline);
 

@@ -444,6 +444,7 @@ class World {
         check_counters();
         if (const auto& breach = network_.breach()) history_.report(breach->first, breach->second);
         client.step();
+        if (plan_.checks_safety_alone) history_.check_covered(network_.nodes());
         const Instant wake_at = client.next_wake();
         if (wake_at == client.wake_at && wake_at > now_) return;
         client.wake_at = wake_at;
@@ -516,6 +517,7 @@ class World {
 
     /// Streams need more events: some clients send whole script texts, and some do so byte by byte.
     [[nodiscard]] std::size_t events_max() const noexcept {
+        if (plan_.checks_safety_alone) return 500'000;  // a wrong policy may never finish
         return plan_.depth == Depth::streams || plan_.family == Family::large ? 50'000'000 : 1'000'000;
     }
 
