@@ -3,8 +3,8 @@
 # suites use the compiled library if it is built. header/ and consumer/ test header-only use.
 #
 # tests/run.sh selects tests by label: unit, sim, integration, tls, async, asio, testing, metrics, opentelemetry, memory,
-# fuzz, model, unsanitized, pretended, header, consumer, compat, command, docs, mutants, runner, chaos, examples,
-# mysql and bench. A test may have a second label:
+# fuzz, model, unsanitized, pretended, header, consumer, compat, command, docs, mutants, boundary, runner, chaos,
+# examples, mysql and bench. A test may have a second label:
 #
 # - gate: the gate runs it, although it does not run its whole folder.
 # - manual: it reads a document, so it runs again if only documents have changed.
@@ -238,6 +238,7 @@ add_subdirectory(compat)
 add_subdirectory(command)
 add_subdirectory(docs)
 add_subdirectory(mutants)
+add_subdirectory(boundary)
 add_subdirectory(runner)
 add_subdirectory(chaos)
 add_subdirectory(network)

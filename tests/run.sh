@@ -8,7 +8,7 @@
 #                                 only if their code or the build has changed
 #   tests/run.sh --release        the same, with the other systems in any case
 #   tests/run.sh --long           the same, and the tests that take hours
-#   tests/run.sh --search         one round of fresh schedules, fuzzing, chaos and mutants; adds to tests/findings.txt
+#   tests/run.sh --search         one round of fresh schedules, fuzzing, chaos and planted defects; adds to tests/findings.txt
 #   tests/run.sh --status         lists what a release still needs on these files
 #   tests/run.sh --afresh         ignores which parts have passed
 #   tests/run.sh --leg NAME       only that part (may be repeated); with --gate or --long, as that run does it

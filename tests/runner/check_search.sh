@@ -6,12 +6,13 @@ set -euo pipefail
 . "$(dirname -- "${BASH_SOURCE[0]}")/check_parts.sh"
 
 cat >tests/runner/legs.sh <<'END'
-search_legs=(seeds mutants)
-declare -A about=([seeds]=stand-in [mutants]=stand-in) reads=([seeds]=code [mutants]=code)
+search_legs=(seeds mutants boundary)
+declare -A about=([seeds]=stand-in [mutants]=stand-in [boundary]=stand-in)
+declare -A reads=([seeds]=code [mutants]=code [boundary]=code)
 build() { :; }
 END
 simulator=build/release-clang/tests/sim/redlock_simulator
-mkdir -p tests/mutants "${simulator%/*}"
+mkdir -p tests/mutants tests/boundary "${simulator%/*}"
 cat >"$simulator" <<'END'
 #!/bin/sh
 echo 'from seed 7'
@@ -21,6 +22,10 @@ cat >tests/mutants/run.py <<'END'
 import os, sys
 print(sys.argv[2], file=open("build/days", "a"))
 sys.exit("MISSED" in os.environ and "[1/1, 9 s] " + os.environ["MISSED"] or 0)
+END
+cat >tests/boundary/run.py <<'END'
+import os, sys
+sys.exit("BREACH" in os.environ and "found: " + os.environ["BREACH"] or 0)
 END
 chmod +x "$simulator"
 touch code
@@ -35,12 +40,14 @@ runs '' 0 --status
 
 printf '# no newline' >tests/findings.txt
 SAYS='--family plain --seed 9 violates exclusion' MISSED='late: A.test DOES NOT CATCH IT' runs '' 1 --search
+BREACH='--only late --seed 3 --timeline violates covered' runs '' 1 --leg boundary
 SAYS='a crash' runs '' 1 --leg seeds
 runs '' 1 --search # it passes, and the findings stay
 runs '' 1 --status
 said "$(git rev-parse --short HEAD) seeds: --family plain --seed 9 violates exclusion"
 said 'seeds: exit status 1 (--family all'
 said 'mutants: late: A.test DOES NOT CATCH IT'
+said 'boundary: --only late --seed 3 --timeline violates covered'
 echo '# none' >tests/findings.txt
 runs '' 0 --status
 

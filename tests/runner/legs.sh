@@ -11,7 +11,7 @@ all_legs=(format shell python site compile docs runner bench faults network comp
 # Unless a release is due, --all runs these only after a change to the files that reads.sh lists as "systems".
 system_legs=(macos freebsd musl aarch64 arm32)
 long_legs=(tsan posix long)
-search_legs=(seeds fuzz chaos mutants)
+search_legs=(seeds fuzz chaos mutants boundary)
 # These only compute and have no deadlines, and the others often leave a processor idle.
 background_legs=(model tidy macos freebsd)
 # These only build in the background, because their tests have deadlines.
@@ -23,7 +23,7 @@ declare -A about=(
     [tidy]='clang-tidy on all headers, the examples, the command and the newer tests'
     [site]='builds the documentation site and the API reference; warnings fail'
     [compile]='g++ builds everything, and a part must run each test'
-    [docs]='the documents, the licence lines and the list of mutants match the code'
+    [docs]='the documents, the licence lines and the lists of mutants and planted mistakes match the code'
     [manual]='the tests that read a document'
     [runner]='the tests of this script'
     [bench]='the tests of the benchmarks'
@@ -61,6 +61,7 @@ declare -A about=(
     [fuzz]='libFuzzer on each target'
     [chaos]='fresh faults on real nodes and clients; REDLOCK_CHAOS_SEED repeats an earlier run'
     [mutants]='a seventh of the mutants'
+    [boundary]='fresh schedules with a random policy, and mistakes outside the core; checks safety alone'
     [asan]='AddressSanitizer on the unit tests and TLS'
     [suites]='g++: simulations, memory, the command, the documents, frozen programs, the last release, find_package'
     [tests]='g++: unit tests, simulations and integration tests'
@@ -91,6 +92,7 @@ declare -A needs=(
     [freebsd]='build test'
     [packages]='build packages lintian'
     [seeds]='build test main'
+    [boundary]='build test main'
     [model]='build main'
     [long]="$usual_needs root"
     [mysql]='build run test headers tidy mysql'
@@ -107,7 +109,7 @@ tsan_suites='integration async asio testing'
 
 # The labels of the tests that these parts run in the plain g++ build.
 declare -A part_labels=(
-    [docs]='docs mutants'
+    [docs]='docs mutants boundary'
     [manual]='manual'
     [runner]='runner'
     [bench]='bench'
@@ -369,7 +371,7 @@ leg_network() {
 # The sanitizers' builds run the other suites.
 leg_suites() {
     build ci redlock_gate
-    run_tests ci 'sim unsanitized memory metrics command docs header mutants gate'
+    run_tests ci 'sim unsanitized memory metrics command docs header mutants boundary gate'
 }
 
 leg_posix() {

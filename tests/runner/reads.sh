@@ -72,4 +72,5 @@ declare -A reads=(
     [chaos]="$(folders_of chaos) tests/runner/search.sh
         $(echo tests/integration/{fast_paths,fencing_faults,fencing_stress,cluster_chaos}_test.cpp)"
     [mutants]="$(folders_of mutants sim) tests/*_test.cpp tests/runner/search.sh"
+    [boundary]="$(folders_of boundary sim) !*_test.cpp tests/mutants/mutants.py tests/runner/search.sh"
 )

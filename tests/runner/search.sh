@@ -4,6 +4,7 @@
 
 schedules_per_round=150000
 large_schedules_per_round=20
+schedules_per_mistake=500
 findings=tests/findings.txt
 
 open_findings() { [[ ! -e $findings ]] || sed -n 's/^[^#[:space:]]/open finding: &/p' "$findings"; }
@@ -103,5 +104,13 @@ leg_mutants() {
         sed -u -n -E 's/^\[.*\] (.*DOES NOT CATCH IT.*)/\1/p; /does not pass on the unchanged library/p' | found mutants &&
         tail -n 1 build/mutants.log && return
     tail -n 20 build/mutants.log >>build/leg-reasons
+    return 1
+}
+
+leg_boundary() {
+    python3 -B tests/boundary/run.py --seed fresh --schedules "$schedules_per_mistake" --jobs "$jobs" 2>&1 |
+        tee build/boundary.log | sed -u -n 's/^found: //p' | found boundary && cat build/boundary.log && return
+    cat build/boundary.log
+    grep -q '^found: ' build/boundary.log || tail -n 20 build/boundary.log >>build/leg-reasons
     return 1
 }
