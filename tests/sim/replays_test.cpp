@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Replays schedules that get into a rare situation. A change to the library changes the schedules, so each
 // test asserts that its REDLOCK_MARK is still reached, or its excuse still used.
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <chrono>
@@ -107,9 +108,24 @@ TEST(Replay, R46_a_share_loses_the_lock_while_half_of_the_nodes_are_in_quarantin
     replay({Family::keeping, 3'434'956'529'369, Depth::streams}, Excuse::share_without_quorum);
 }
 
-// Such a lock is lost, but two of five nodes still have its key. Its successor needs them for the next fault.
-TEST(Replay, R12_the_successor_of_a_lost_lock_gets_its_nodes_after_the_unlock) {
-    replay({Family::keeping, 1'349'221'830'174}, "holder_unlocks_lost_lock");
+// Three of five nodes forget a new lock. Its holder must unlock it, because the other two still have its key.
+TEST(Replay, R12_a_holder_unlocks_a_lock_that_it_has_lost) {
+    if (!has_assertions) GTEST_SKIP() << "marks need REDLOCK_ASSERTIONS";
+    Plan plan = plan_of({Family::keeping, 1'349'221'830'174});
+    constexpr milliseconds at{8};
+    plan.crowd = 0;
+    plan.faults.clear();
+    for (const std::uint32_t node : {0U, 1U, 2U})
+        plan.faults.push_back({.kind = Fault::Kind::crash_lose, .at = at, .lasts = at, .node = node});
+    plan.outages = {{at, 2 * at, 2 * plan.ttl}};
+    for (plan.seed = 1; plan.seed < 100; ++plan.seed) {
+        const Outcome outcome = run(plan, /*with_timeline=*/true);
+        if (!outcome.marks.contains("holder_unlocks_lost_lock")) continue;
+        EXPECT_FALSE(outcome.violation) << "seed " << plan.seed;
+        EXPECT_THAT(outcome.timeline, ::testing::ContainsRegex("released [0-9a-f]+: lost"));
+        return;
+    }
+    FAIL() << "no seed loses a lock";
 }
 
 // An attempt that has waited for a far arbiter must not make a near node seem to hang.
