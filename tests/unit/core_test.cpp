@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -73,6 +74,32 @@ class Core : public testing::Test {
         lease.end_change(/*resumes_next=*/false);
         return round;
     }
+    // The same for a renewal, which stays open.
+    RoundPtr ask_to_renew(Lease& lease, std::chrono::milliseconds ttl) {
+        lease.renewal = {ttl, core.now() + 1h};
+        detail::Extension renewal{std::nullopt, core.now(), {core.now() + 1s}};
+        EXPECT_EQ(lease.begin_extension(renewal, core.now(), core.options()), detail::ChangeStart::begun);
+        RoundPtr round = core.ask(requests.extend(lease));
+        lease.end_change(/*resumes_next=*/false);
+        return round;
+    }
+    // Returns the votes on a share, which the lease has not seen yet. The change is still in progress.
+    RoundPtr ask_to_share(Lease& lease) {
+        begin_change(lease);
+        return core.ask(requests.share(lease).value());
+    }
+
+    // Returns the grant that another client would make for the lease's token.
+    static detail::GrantPtr grant_like(const Lease& lease) {
+        return detail::make_ref<detail::Grant>(lease.grant->token, 3U);
+    }
+    LeasePtr adopt(const Lease& giver, const detail::Fences& handed = {}) {
+        const RoundPtr round = core.ask(requests.adopt(*giver.spec, grant_like(giver), 10s, handed, nullptr));
+        EXPECT_TRUE(round->has_quorum());
+        return Lease::first(giver.spec, *round, core.now());
+    }
+    LeasePtr join(Lease& lease) { return lease.join(lease.spec, 10s, core.now(), core.options()); }
+    LeasePtr pass_on(Lease& lease) { return lease.pass_on(lease.spec, 10s, core.now(), core.options()); }
 
     BareCore core;
     World& world = core.world;
@@ -150,6 +177,35 @@ TEST_F(Core, a_yes_that_is_entered_for_a_node_is_a_refusal) {
     EXPECT_FALSE(Lease::first(spec, box, core.now()));
 }
 
+TEST_F(Core, an_acquire_takes_at_least_one_fencing_token) {
+    const Spec spec = fenced("name");
+    const RoundPtr round = core.ask(requests.acquire(*spec, core.new_grant(), 10s, /*numbers=*/0));
+    const LeasePtr lease = Lease::first(spec, *round, core.now());
+    ASSERT_TRUE(lease);
+    expect_counters(static_cast<std::int64_t>(lease->fencing_token(0)));
+}
+
+TEST_F(Core, an_adopter_needs_one_fencing_token_for_each_counter) {
+    const LeasePtr giver = core.acquire(fenced("name"), 10s);
+    for (std::size_t i = 0; i < 3; ++i)
+        world[i]->says = [](const Request& /*any*/) { return ModelReply::number(1); };
+    const std::int64_t fence = giver->ceilings()[0];
+    EXPECT_FALSE(adopt(*giver));
+    EXPECT_TRUE(adopt(*giver, detail::Fences(1, fence)));
+}
+
+TEST_F(Core, an_adopter_does_not_get_the_fencing_tokens_that_another_has_taken) {
+    const Spec spec = fenced("name");
+    const LeasePtr giver = core.acquire(spec, 10s);
+    const detail::GrantPtr taker = grant_like(*giver);
+    const RoundPtr taken = core.ask(requests.take_fences(*spec, taker));
+    const auto adopt_as = [&](const detail::GrantPtr& grant) {
+        return Lease::first(spec, *core.ask(requests.adopt(*spec, grant, 10s, {}, taken.get())), core.now());
+    };
+    EXPECT_FALSE(adopt_as(grant_like(*giver)));
+    EXPECT_TRUE(adopt_as(taker));
+}
+
 // ---- commits -----------------------------------------------------------------------------------------
 
 TEST_F(Core, a_commit_proves_nothing_unless_the_round_before_had_a_quorum) {
@@ -219,6 +275,52 @@ TEST_F(Core, R10_an_extension_prolongs_nothing_after_a_later_shortening) {
     EXPECT_TRUE(lease->confirm_extension(*shorter, core.now()));
 }
 
+TEST_F(Core, R33_an_extension_that_the_lease_has_not_begun_prolongs_nothing) {
+    const LeasePtr lease = core.acquire(writing("name"), 10s);
+    world.clock.advance(1s);
+    const RoundPtr round = core.ask(requests.extend(*lease));
+    ASSERT_TRUE(round->has_quorum());
+    EXPECT_FALSE(lease->confirm_extension(*round, core.now()));
+}
+
+TEST_F(Core, R10_an_extension_counts_from_its_begin_even_if_it_is_built_later) {
+    const LeasePtr lease = core.acquire(writing("name"), 10s);
+    begin_extension(*lease, 20s);
+    world.clock.advance(1s);
+    ASSERT_TRUE(lease->confirm_extension(*core.ask(requests.extend(*lease)), core.now()));
+    EXPECT_LT(lease->remaining(core.now()), 19s);
+}
+
+TEST_F(Core, R9_only_an_extension_that_does_not_shorten_may_repeat) {
+    const LeasePtr lease = core.acquire(writing("name"), 10s);
+    EXPECT_TRUE(ask_to_extend(*lease, 20s)->stamp.may_repeat);
+    EXPECT_FALSE(ask_to_extend(*lease, 2s)->stamp.may_repeat);
+}
+
+TEST_F(Core, R76_an_extension_with_an_earlier_end_closes_the_renewal) {
+    const LeasePtr lease = core.acquire(writing("name"), 10s);
+    const RoundPtr renewal = ask_to_renew(*lease, 30s);
+    ASSERT_TRUE(renewal->has_quorum() && lease->has_open_renewal(core.now()));
+    begin_extension(*lease, 20s);
+    EXPECT_FALSE(lease->has_open_renewal(core.now()));
+    EXPECT_FALSE(lease->confirm_extension(*renewal, core.now()));
+}
+
+TEST_F(Core, R76_a_renewal_is_open_only_within_the_validity) {
+    const LeasePtr lease = core.acquire(writing("name"), 10s);
+    ask_to_renew(*lease, 30s);
+    EXPECT_TRUE(lease->has_open_renewal(lease->valid_until() + -1ns));
+    EXPECT_FALSE(lease->has_open_renewal(lease->valid_until()));
+}
+
+TEST_F(Core, R33_a_change_begins_only_within_the_validity_and_after_the_previous_one) {
+    const LeasePtr lease = core.acquire(writing("name"), 10s);
+    const detail::Change change{core.now() + 1h};
+    EXPECT_EQ(lease->begin_change(change, lease->valid_until()), detail::ChangeStart::over);
+    begin_extension(*lease, 20s);
+    EXPECT_EQ(lease->begin_change(change, core.now()), detail::ChangeStart::busy);
+}
+
 TEST_F(Core, R48_a_reader_follows_a_renewal_only_as_far_as_a_quorum_has_proved) {
     const LeasePtr first = core.acquire(reading("name"), 10s);
     const LeasePtr follower = first->join(first->spec, 10s, core.now(), core.options());
@@ -231,6 +333,40 @@ TEST_F(Core, R48_a_reader_follows_a_renewal_only_as_far_as_a_quorum_has_proved) 
     ASSERT_TRUE(first->confirm_extension(*round, core.now()));
     follower->follow_renewal(core.now(), core.options());
     EXPECT_EQ(follower->valid_until(), first->valid_until());
+}
+
+// Two readers of one token. The first has extended it to a minute, and the follower renews for 20 s.
+class CoreFollower : public Core {
+   protected:
+    CoreFollower() {
+        follower->renewal = {20s, core.now() + 1h};
+        EXPECT_TRUE(first->confirm_extension(*ask_to_extend(*first, 1min), core.now()));
+    }
+
+    const LeasePtr first = core.acquire(reading("name"), 10s);
+    const LeasePtr follower = join(*first);
+    const detail::TimePoint end = follower->valid_until();
+};
+
+TEST_F(CoreFollower, R48_gets_no_more_than_its_own_renewal_would_give) {
+    follower->follow_renewal(core.now(), core.options());
+    EXPECT_EQ(follower->remaining(core.now()), detail::validity_of(20s, {}, core.options()));
+}
+
+TEST_F(CoreFollower, R48_stays_expired) {
+    follower->follow_renewal(end, core.options());
+    EXPECT_EQ(follower->valid_until(), end);
+}
+
+TEST_F(CoreFollower, R48_follows_nothing_during_its_own_extension) {
+    begin_extension(*follower, 2s);
+    follower->follow_renewal(core.now(), core.options());
+    EXPECT_LT(follower->remaining(core.now()), 2s);
+}
+
+TEST_F(CoreFollower, R48_restores_the_keys_for_as_long_as_any_reader_needs_them) {
+    const RoundPtr restore = core.round_of(requests.restore(*follower).value());
+    EXPECT_GT(restore->stamp.ttl, first->remaining(core.now()));
 }
 
 // The nodes do shorten a writer's keys, so an earlier proof no longer holds.
@@ -249,6 +385,43 @@ TEST_F(Core, R38_a_lease_is_not_passed_on_to_another_name) {
     EXPECT_FALSE(lease->pass_on(writing("other"), 10s, core.now(), core.options()));
     EXPECT_FALSE(lease->pass_on(fenced("name"), 10s, core.now(), core.options()));
     EXPECT_TRUE(lease->pass_on(writing("name"), 10s, core.now(), core.options()));
+}
+
+TEST_F(Core, R38_a_lease_is_passed_on_once) {
+    const LeasePtr lease = core.acquire(writing("name"), 10s);
+    EXPECT_TRUE(pass_on(*lease));
+    EXPECT_FALSE(pass_on(*lease));
+}
+
+TEST_F(Core, R38_a_lease_is_not_passed_on_while_its_renewal_is_open) {
+    const LeasePtr lease = core.acquire(writing("name"), 10s);
+    ask_to_renew(*lease, 30s);
+    EXPECT_FALSE(pass_on(*lease));
+    lease->close_renewal();
+    EXPECT_TRUE(pass_on(*lease));
+}
+
+TEST_F(Core, R38_neither_a_reader_nor_an_adopter_passes_its_lease_on) {
+    EXPECT_FALSE(pass_on(*core.acquire(reading("other"), 10s)));
+    EXPECT_FALSE(pass_on(*adopt(*core.acquire(writing("name"), 10s))));
+}
+
+TEST_F(Core, R48_nobody_joins_an_adopter) { EXPECT_FALSE(join(*adopt(*core.acquire(reading("name"), 10s)))); }
+
+TEST_F(Core, R48_a_reader_with_at_least_neither_joins_nor_is_joined) {
+    const Spec lasting = reading("name");
+    lasting->at_least = 1s;
+    EXPECT_FALSE(core.acquire(reading("name"), 10s)->join(lasting, 10s, core.now(), core.options()));
+    EXPECT_FALSE(core.acquire(lasting, 10s)->join(reading("name"), 10s, core.now(), core.options()));
+}
+
+TEST_F(Core, R48_the_last_reader_has_nobody_to_leave_its_token_to) {
+    const LeasePtr first = core.acquire(reading("name"), 10s);
+    const LeasePtr joined = join(*first);
+    EXPECT_FALSE(joined->take_token());
+    EXPECT_TRUE(first->leave_to_others(core.now()));
+    EXPECT_FALSE(joined->leave_to_others(core.now()));
+    EXPECT_TRUE(joined->take_token());
 }
 
 TEST_F(Core, R48_only_a_reader_of_the_same_name_joins) {
@@ -307,6 +480,12 @@ TEST_F(Core, R12_a_lease_that_has_ended_is_not_restored) {
     EXPECT_FALSE(requests.restore(*expired));
 }
 
+TEST_F(Core, R12_a_restore_allows_for_a_fast_clock) {
+    const LeasePtr lease = core.acquire(writing("name"), 10s);
+    const RoundPtr restore = core.round_of(requests.restore(*lease).value());
+    EXPECT_GT(restore->stamp.ttl, lease->remaining(core.now()) + 50ms);
+}
+
 // ---- fencing tokens ----------------------------------------------------------------------------------
 
 TEST_F(Core, R52_a_raise_below_the_ceiling_is_refused) {
@@ -320,6 +499,30 @@ TEST_F(Core, R52_a_raise_below_the_ceiling_is_refused) {
     EXPECT_TRUE(lease->begin_raise(ceiling + 5, core.now()));
     ASSERT_TRUE(core.ask(requests.confirm(*lease))->has_quorum());
     expect_counters(ceiling + 5);
+}
+
+TEST_F(Core, R52_a_raise_needs_a_valid_lease_with_fencing_and_a_number_in_range) {
+    const LeasePtr lease = core.acquire(fenced("name"), 10s);
+    const LeasePtr unfenced = core.acquire(writing("other"), 10s);
+    begin_change(*lease);
+    begin_change(*unfenced);
+    constexpr auto largest = static_cast<std::int64_t>(fencing_token_max);
+    EXPECT_FALSE(unfenced->begin_raise(largest, core.now()));
+    EXPECT_FALSE(lease->begin_raise(largest, lease->valid_until()));
+    EXPECT_FALSE(lease->begin_raise(largest + 1, core.now()));
+    EXPECT_TRUE(lease->begin_raise(largest, core.now()));
+}
+
+TEST_F(Core, R52_a_raise_keeps_its_number_and_stays_pending_until_a_quorum_has_it) {
+    const LeasePtr lease = core.acquire(fenced("name"), 10s);
+    const std::int64_t ceiling = lease->ceilings()[0];
+    begin_change(*lease);
+    ASSERT_TRUE(lease->begin_raise(ceiling + 5, core.now()));
+    ASSERT_TRUE(lease->begin_raise(ceiling + 9, core.now()));
+    for (const std::size_t i : {0U, 1U}) world.erase(i, "name");
+    core.ask(requests.confirm(*lease))->confirm_raise();
+    EXPECT_EQ(lease->grant->ceiling.pending(), ceiling + 5);
+    EXPECT_EQ(lease->ceilings()[0], ceiling);
 }
 
 TEST_F(Core, R46_a_share_is_refused_while_a_raise_is_pending) {
@@ -356,7 +559,76 @@ TEST_F(Core, R63_an_adopter_with_a_will_does_not_keep_the_fencing_tokens_that_it
     EXPECT_GT(renumbered->fencing_token(0), giver->fencing_token(0));
 }
 
+// ---- shares ------------------------------------------------------------------------------------------
+
+TEST_F(Core, R46_a_share_begins_and_counts_only_within_the_validity) {
+    const LeasePtr lease = core.acquire(fenced("name"), 10s);
+    const LeasePtr expired = core.acquire(fenced("other"), 1s);
+    begin_change(*expired);
+    world.clock.advance(1s);
+    EXPECT_FALSE(requests.share(*expired));
+    const RoundPtr round = ask_to_share(*lease);
+    EXPECT_FALSE(lease->confirm_share(*round, lease->valid_until()));
+    EXPECT_TRUE(lease->confirm_share(*round, core.now()));
+}
+
+TEST_F(Core, R46_nothing_else_changes_the_keys_during_a_share) {
+    const LeasePtr lease = core.acquire(fenced("name"), 10s);
+    ask_to_renew(*lease, 30s);
+    ask_to_share(*lease);
+    EXPECT_FALSE(lease->has_open_renewal(core.now()));
+    EXPECT_FALSE(requests.restore(*lease));
+    EXPECT_FALSE(requests.share(*lease));
+    EXPECT_FALSE(lease->begin_raise(lease->ceilings()[0] + 5, core.now()));
+    EXPECT_FALSE(lease->begin_hand_over(core.now()));
+}
+
+TEST_F(Core, R46_only_its_own_votes_confirm_a_share) {
+    const Spec spec = fenced("name");
+    const RoundPtr granted = ask_for(spec);
+    const LeasePtr lease = Lease::first(spec, *granted, core.now());
+    const RoundPtr round = ask_to_share(*lease);
+    EXPECT_FALSE(lease->confirm_share(*granted, core.now()));
+    EXPECT_TRUE(lease->confirm_share(*round, core.now()));
+}
+
+TEST_F(Core, R46_a_share_that_ends_unconfirmed_loses_the_lock) {
+    const LeasePtr lease = core.acquire(fenced("name"), 10s);
+    ask_to_share(*lease);
+    EXPECT_TRUE(lease->end_change(/*resumes_next=*/false));
+    EXPECT_EQ(lease->state(), detail::LeaseState::lost);
+}
+
+TEST_F(Core, R35_a_node_whose_clock_has_jumped_does_not_confirm_a_share) {
+    const LeasePtr lease = core.acquire(fenced("name"), 10s);
+    world[0]->clock_ahead = 2s;
+    world.clock.advance(2s);
+    const RoundPtr round = ask_to_share(*lease);
+    EXPECT_EQ(round->ballots[0].vote, Vote::refused);
+    EXPECT_EQ(round->ballots[1].vote, Vote::granted);
+}
+
 // ---- votes -------------------------------------------------------------------------------------------
+
+TEST_F(Core, a_question_sets_no_keys) {
+    const RoundPtr round = core.ask(detail::acquire_command(*writing("name"), Token::parse("token"), 10s));
+    EXPECT_FALSE(round->has_quorum());
+    EXPECT_EQ(world.count_holding("name"), 0U);
+}
+
+TEST_F(Core, R76_a_yes_to_an_extension_is_withdrawn_if_the_clock_jumps_before_the_quorum) {
+    const LeasePtr lease = core.acquire(writing("name"), 10s);
+    world.erase(2, "name");
+    world.hang(1);
+    const RoundPtr round = ask_to_extend(*lease, 20s);
+    ASSERT_EQ(round->ballots[0].vote, Vote::granted);
+    world[0]->clock_ahead = 2s;
+    core.ask(detail::time_command());
+    world.resume(1);
+    core.settle();
+    ASSERT_EQ(round->ballots[1].vote, Vote::granted);
+    EXPECT_FALSE(lease->confirm_extension(*round, core.now()));
+}
 
 // Node 1 logs in to the server of node 0, whose old connection still has the request in flight.
 TEST_F(Core, R24_one_server_has_one_yes_even_if_it_got_the_request_twice) {

@@ -220,6 +220,17 @@ TEST(Quarantine, R43_an_empty_spare_that_two_nodes_have_reached_is_no_quorum_of_
     EXPECT_EQ(lock.error().nodes()[0].vote, Vote::quarantined);
 }
 
+TEST(Quarantine, R43_nodes_that_have_never_logged_in_excuse_no_young_mark) {
+    Options options = plain_options();
+    options.restart_quarantine = 30s;
+    World world{3};
+    world[0]->info.uptime = 2h;
+    world[0]->info.marked_for = 0h;
+    for (const std::size_t i : {1U, 2U}) world.refuse(i);
+    auto locks = connect_to(world, options);
+    EXPECT_EQ(locks.nodes().front().state, NodeStatus::State::quarantined);
+}
+
 TEST(Quarantine, R25_a_node_that_restarted_a_short_while_ago_does_not_vote) {
     Options options = plain_options();
     options.restart_quarantine = 30s;
