@@ -616,6 +616,18 @@ TEST_F(Core, a_question_sets_no_keys) {
     EXPECT_EQ(world.count_holding("name"), 0U);
 }
 
+TEST_F(Core, R58_an_unidentified_server_gets_no_new_keys) {
+    const LeasePtr lease = core.acquire(writing("name"), 10s);
+    world.erase(0, "name");
+    world[0]->info.is_identified = false;
+    world.cut(0);
+    core.settle();
+    world.clock.advance(1s);
+    EXPECT_EQ(ask_for(writing("other"))->ballots[0].vote, Vote::quarantined);
+    EXPECT_EQ(core.ask(requests.restore(*lease).value())->ballots[0].vote, Vote::quarantined);
+    EXPECT_EQ(world.count_locks(0), 0U);
+}
+
 TEST_F(Core, R76_a_yes_to_an_extension_is_withdrawn_if_the_clock_jumps_before_the_quorum) {
     const LeasePtr lease = core.acquire(writing("name"), 10s);
     world.erase(2, "name");
