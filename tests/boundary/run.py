@@ -73,6 +73,8 @@ def run_row(row, switches, simulate, options):
     print(f"{row.name:26}{count:10}{fired:7}{sum(result.locks for result in results):9}"
           f"{sum(result.is_unfinished for result in results):12}{len(violations):12}  "
           + ", ".join(f"{number} {name}" for name, number in sorted(properties.items())), flush=True)
+    for seed, result in [pair for pair in zip(seeds, results) if pair[1].is_unfinished][:3]:
+        print(f"    seed {seed} did not finish: {', '.join(result.said('unfinished')) or 'it crashed or hung'}")
 
     faults = " --all-faults" if options.all_faults else ""
     findings = [f"--only {row.name} --seed {seed}{faults} --timeline violates {what}"
