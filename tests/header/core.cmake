@@ -1,24 +1,36 @@
 # SPDX-License-Identifier: Apache-2.0
 # Checks the boundary of detail/core/; see docs/internals/core.md. Call it with -DROOT=<include/redlock>.
 #
-#   - core/ and records/ include only the headers listed here, so they have no I/O, thread or coroutine.
+#   - core/, records/ and protocol/ include only the headers listed here, so they have no I/O, thread or coroutine.
 #   - Other folders name no command that changes a lock's keys, and write no request of their own.
 
 cmake_policy(SET CMP0057 NEW) # IN_LIST
 
-set(standard "algorithm|atomic|chrono|cstddef|cstdint|limits|memory|mutex|optional|span|string|string_view|utility|vector")
-set(base "assert|clock_base|hash|list|loops|ref|small_vector|stop_token|time_point|timers")
-set(vocabulary "events|fwd|options|result|token")
-set(allowed "<(${standard})>|\"redlock/(detail/(core|records|protocol)/[a-z_]+|detail/base/(${base})|${vocabulary})[.]hpp\"")
+set(standard algorithm array atomic charconv chrono cstddef cstdint initializer_list limits memory mutex optional span
+             string string_view system_error utility vector)
+set(base as_size assert clock_base fields format hash list loops ref scrub sha1 small_vector stop_token time_point timers)
+set(vocabulary events fwd options result tls/session token version)
+foreach(name IN ITEMS standard base vocabulary)
+  list(JOIN ${name} "|" ${name})
+endforeach()
+set(allowed "<(${standard})>|redlock/(detail/(core|records|protocol)/[a-z_]+|detail/base/(${base})|${vocabulary})[.]hpp")
 
 # These only read, or change the queues of waiters and the lists of nodes.
 set(harmless announce delist enlist load pass_notice peek permit_delist permit_enlist probe reader_probe time vacancies watch)
 
-file(GLOB protocol "${ROOT}/detail/protocol/*.hpp")
+# Sets `found` to the matches of `pattern` in a header, outside its comments.
+function(find_in header pattern)
+  file(READ "${ROOT}/${header}" text)
+  string(REGEX REPLACE "//[^\n]*" "" text "${text}")
+  string(REPLACE ";" " " text "${text}")
+  string(REGEX MATCHALL "${pattern}" matches "${text}")
+  set(found "${matches}" PARENT_SCOPE)
+endfunction()
+
+file(GLOB protocol RELATIVE "${ROOT}" "${ROOT}/detail/protocol/*.hpp")
 set(builders "")
 foreach(header IN LISTS protocol)
-  file(READ "${header}" text)
-  string(REGEX MATCHALL "inline Command [a-z_]+" found "${text}")
+  find_in("${header}" "inline Command [a-z_]+")
   list(TRANSFORM found REPLACE "inline Command " "")
   list(APPEND builders ${found})
 endforeach()
@@ -29,13 +41,12 @@ if(NOT "release_command" IN_LIST builders)
 endif()
 
 file(GLOB_RECURSE headers RELATIVE "${ROOT}" "${ROOT}/*.hpp")
-set(problems "")
 foreach(header IN LISTS headers)
-  set(lines "")
-  if(header MATCHES "^detail/(core|records)/")
-    file(STRINGS "${ROOT}/${header}" lines REGEX "^ *# *include")
-    list(FILTER lines EXCLUDE REGEX "^#include (${allowed})$")
-  elseif(NOT header MATCHES "^detail/protocol/")
+  if(header MATCHES "^detail/(core|records|protocol)/")
+    find_in("${header}" "# *include *[<\"][^>\"]*[>\"]")
+    list(FILTER found EXCLUDE REGEX "${allowed}")
+    set(remedy "Move that code out of the core. If the header has no I/O, list it in tests/header/core.cmake.")
+  else()
     set(forbidden ${builders} RequestWriter)
     if(header MATCHES "^detail/check/") # it tries commands on keys that no lock uses
       list(REMOVE_ITEM forbidden question_command)
@@ -43,14 +54,13 @@ foreach(header IN LISTS headers)
       list(REMOVE_ITEM forbidden RequestWriter)
     endif()
     list(JOIN forbidden "|" forbidden)
-    file(STRINGS "${ROOT}/${header}" lines REGEX "(^|[^a-z_])((${forbidden})([^a-z_]|$)|Command( [a-z_]+)?[{(])")
-    list(FILTER lines EXCLUDE REGEX "^ *//|Command replacement_of")
+    find_in("${header}" "[^a-z_]((${forbidden})[^a-z_]|Command( [a-z_]+)?[{(])")
+    list(FILTER found EXCLUDE REGEX "Command replacement_of") # a function, which calls Requests
+    string(CONCAT remedy "Build the request in core/requests.hpp. If it changes no lock's keys, "
+                         "list it as harmless in tests/header/core.cmake.")
   endif()
-  foreach(line IN LISTS lines)
-    string(APPEND problems "  ${header}: ${line}\n")
-  endforeach()
+  if(found)
+    list(JOIN found ", " found)
+    message(SEND_ERROR "${header} crosses the boundary of the core: ${found}\n${remedy}")
+  endif()
 endforeach()
-
-if(problems)
-  message(FATAL_ERROR "these lines cross the boundary of the core:\n${problems}")
-endif()
