@@ -2,12 +2,14 @@
 // Tests calls that run out of memory, at every allocation. The nodes and the transport always have enough.
 #include <gtest/gtest.h>
 
+#include <array>
 #include <chrono>
 #include <cstdint>
 #include <memory>
 #include <new>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "memory/frugal_client.hpp"
 
@@ -99,6 +101,21 @@ template <class Call>
     } catch (const std::bad_alloc&) {
         return true;
     }
+}
+
+// The call is cancelled inside a std::stop_callback, where an exception would end the process.
+TEST(ShortageOfMemory, Cancelling_a_call_needs_no_memory) {
+    detail::Inbox inbox;
+    std::array<detail::Call, 8> calls;
+    const long before = memory::allocations();
+    for (detail::Call& call : calls) inbox.cancel(call);
+    inbox.cancel(calls[0]);
+    inbox.forget(calls[3]);
+    EXPECT_EQ(memory::allocations(), before);
+    std::vector<detail::SuspendedPtr> none;
+    inbox.take(calls.size(), none, none, none);
+    EXPECT_TRUE(inbox.empty());
+    for (const detail::Call& call : calls) EXPECT_EQ(call.cancelled, &call != &calls[3]);
 }
 
 [[nodiscard]] Options fenced_options() {

@@ -63,6 +63,7 @@ struct Call {
     CallbackThread callback_thread = CallbackThread::own;
     bool is_finished = false;
     bool is_cancelling = false;  ///< the Inbox lists it as cancelled
+    Call* next_cancelled = nullptr;
     bool cancelled = false;      ///< driver only
     Counted* current = nullptr;  ///< driver only: the Suspended that its coroutine waits on
 
@@ -108,7 +109,7 @@ void run_by(const ExecutorPtr& executor, Work work) noexcept {
 /// The work that any thread submits for the driver. The engine's mutex guards it.
 class Inbox {
    public:
-    [[nodiscard]] bool empty() const noexcept { return started_.empty() && !resumed_ && cancelled_.empty(); }
+    [[nodiscard]] bool empty() const noexcept { return started_.empty() && !resumed_ && !cancelled_; }
 
     void add(SuspendedPtr suspended) {
         REDLOCK_ASSERT(!suspended->is_submitted);
@@ -125,14 +126,17 @@ class Inbox {
         }
     }
 
-    /// Lists the call once, however many threads cancel it.
-    void cancel(Call& call) {
-        if (!std::exchange(call.is_cancelling, true)) cancelled_.push_back(&call);
+    /// Lists the call once, however many threads cancel it. A stop callback calls this, so it cannot throw.
+    void cancel(Call& call) noexcept {
+        if (!std::exchange(call.is_cancelling, true)) call.next_cancelled = std::exchange(cancelled_, &call);
     }
 
     /// Must precede the destruction of the call.
     void forget(Call& call) noexcept {
-        if (std::exchange(call.is_cancelling, false)) std::erase(cancelled_, &call);
+        if (!std::exchange(call.is_cancelling, false)) return;
+        Call** link = &cancelled_;
+        while (*link != &call) link = &(*link)->next_cancelled;
+        *link = call.next_cancelled;
     }
 
     /// Moves up to `most` entries into each of the driver's lists.
@@ -143,9 +147,9 @@ class Inbox {
             resumed.push_back(std::move(resumed_));
             resumed_ = std::move(resumed.back()->next_resumed);
         }
-        for (std::size_t i = 0; !cancelled_.empty() && i < most; ++i) {
-            Call& call = *cancelled_.back();  // it may be destroyed as soon as the mutex is unlocked
-            cancelled_.pop_back();
+        for (std::size_t i = 0; cancelled_ != nullptr && i < most; ++i) {
+            Call& call = *cancelled_;  // it may be destroyed as soon as the mutex is unlocked
+            cancelled_ = call.next_cancelled;
             call.is_cancelling = false;
             call.cancelled = true;
             if (call.current == nullptr) continue;
@@ -155,8 +159,8 @@ class Inbox {
 
    private:
     Ring<SuspendedPtr> started_;
-    SuspendedPtr resumed_;  ///< a stack, linked through next_resumed
-    std::vector<Call*> cancelled_;
+    SuspendedPtr resumed_;       ///< a stack, linked through next_resumed
+    Call* cancelled_ = nullptr;  ///< a stack, linked through next_cancelled
 };
 
 }}}  // namespace redlock::detail

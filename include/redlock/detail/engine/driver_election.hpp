@@ -10,11 +10,11 @@
 #include <mutex>
 #include <thread>
 #include <utility>
-#include <vector>
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/list.hpp"
 #include "redlock/detail/base/parking.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/engine/call.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
@@ -169,7 +169,7 @@ class DriverElection {
     std::atomic<bool> is_blocked_{false};
     List<Call> parked_;
     ParkingLot parking_lot_;
-    std::vector<std::condition_variable*> to_unpark_;  ///< driver only
+    SmallVector<std::condition_variable*, 4> to_unpark_;  ///< driver only; a failed allocation is fatal there
     List<Callback> for_any_;
     List<Callback> for_runners_;
 };
