@@ -26,7 +26,7 @@ inline void draw_capacity(Plan& plan) {
     const milliseconds longest{std::min<std::int64_t>(1000 * capacity_max / rate, 30'000)};
     plan.ttl = plan.ttl_max = random.spread(milliseconds{3000}, longest);
     const std::chrono::microseconds turn{1'000'000 / rate};
-    const Instant validity = detail::validity_of(plan.ttl, {}, plan.options);
+    const Instant validity = detail::validity_of(plan.ttl, plan.options);
     const std::int64_t capacity = validity / turn;
 
     plan.lock_count = static_cast<std::uint32_t>(capacity * load_percent / 100);

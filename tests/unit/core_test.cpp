@@ -120,7 +120,7 @@ TEST_F(Core, R4_no_lease_without_a_quorum) {
 
 TEST_F(Core, R4_no_lease_once_the_validity_is_over) {
     const Spec spec = writing("name");
-    const auto end = core.now() + detail::validity_of(10s, {}, core.options());
+    const auto end = core.now() + detail::validity_of(10s, core.options());
     const RoundPtr round = ask_for(spec);
     EXPECT_FALSE(Lease::first(spec, *round, end));
     EXPECT_TRUE(Lease::first(spec, *round, end + -1ns));
@@ -350,7 +350,7 @@ class CoreFollower : public Core {
 
 TEST_F(CoreFollower, R48_gets_no_more_than_its_own_renewal_would_give) {
     follower->follow_renewal(core.now(), core.options());
-    EXPECT_EQ(follower->remaining(core.now()), detail::validity_of(20s, {}, core.options()));
+    EXPECT_EQ(follower->remaining(core.now()), detail::validity_of(20s, core.options()));
 }
 
 TEST_F(CoreFollower, R48_stays_expired) {

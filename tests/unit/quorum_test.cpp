@@ -107,12 +107,10 @@ TEST(Drift, is_exact_enough_for_the_longest_ttl) {
                 static_cast<double>((year / 100 + options.drift_floor).count()), 1e4);
 }
 
-TEST(Validity, is_ttl_minus_elapsed_minus_drift) {
+TEST(Validity, is_ttl_minus_drift) {
     const Options options;
-    EXPECT_EQ(validity_of(10s, 0ns, options), 10s - drift_of(10s, options));
-    EXPECT_EQ(validity_of(10s, 3s, options), 7s - drift_of(10s, options));
-    EXPECT_LT(validity_of(10s, 10s, options), 0s);
-    EXPECT_LT(validity_of(2ms, 0ns, options), 0s) << "a ttl within the drift is never valid";
+    EXPECT_EQ(validity_of(10s, options), 10s - drift_of(10s, options));
+    EXPECT_LT(validity_of(2ms, options), 0s) << "a ttl within the drift is never valid";
 }
 
 }  // namespace

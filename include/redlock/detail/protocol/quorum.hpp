@@ -32,18 +32,17 @@ inline constexpr std::chrono::milliseconds longest_ttl = std::chrono::hours{8'76
     return std::chrono::nanoseconds{static_cast<std::int64_t>(part) + 1} + options.drift_floor;
 }
 
-/// Returns ttl − elapsed − drift. Measure `elapsed` from before the first byte was sent.
+/// Returns ttl − drift. That validity counts from before the first byte was sent.
 [[nodiscard]] inline std::chrono::nanoseconds validity_of(std::chrono::milliseconds ttl,
-                                                          std::chrono::nanoseconds elapsed,
                                                           const Options& options) noexcept {
-    return ttl - elapsed - drift_of(ttl, options);
+    return ttl - drift_of(ttl, options);
 }
 
 /// Returns true if a call may get an existing lease whose remaining validity is `left`. That must be between
 /// three quarters and all of the validity that the call asked for.
 [[nodiscard]] inline bool suits(std::chrono::nanoseconds left, std::chrono::milliseconds asked_for,
                                 const Options& options) noexcept {
-    const std::chrono::nanoseconds full = validity_of(asked_for, {}, options);
+    const std::chrono::nanoseconds full = validity_of(asked_for, options);
     return 3 * (full / 4) <= left && left <= full;
 }
 
@@ -102,7 +101,7 @@ class Tally {
 /// of the validity are left, and needs time for the answers.
 [[nodiscard]] inline std::chrono::milliseconds longest_margin(std::chrono::milliseconds ttl,
                                                               const Options& options) noexcept {
-    const auto left = std::chrono::floor<std::chrono::milliseconds>(2 * (validity_of(ttl, {}, options) / 3));
+    const auto left = std::chrono::floor<std::chrono::milliseconds>(2 * (validity_of(ttl, options) / 3));
     return std::max(left - options.node_timeout, std::chrono::milliseconds{0});
 }
 
