@@ -1,16 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // What code outside the core must not be able to write. forgeries.sh expects an error on each marked line,
 // for the reason after "fails:", and none on the honest lines.
-#include <chrono>
-#include <utility>
-
 #include "redlock/detail/core/lease.hpp"
 #include "redlock/detail/core/requests.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 
-using namespace std::chrono_literals;
-using namespace redlock::detail;
-using redlock::Vote;
+namespace redlock::detail {
 
 void success(Scheduler& scheduler, Round& round, Suspended& sleeper) {
     scheduler.resume(sleeper);
@@ -21,7 +16,7 @@ void success(Scheduler& scheduler, Round& round, Suspended& sleeper) {
 #endif
 }
 
-void vote(Round& round, Node& node, const ClockBase& clock, const redlock::Options& options) {
+void vote(Round& round, Node& node, const ClockBase& clock, const Options& options) {
     round.enter(0, Vote::timeout);
     static_cast<void>(node.withdraw_if_stale(round) || node.eligibility().quarantine(clock) ||
                       options.fencing);
@@ -65,3 +60,5 @@ void lease(Lease& held, const Round& round, TimePoint later) {
     held.grant->ceiling.confirm(1);                                              // fails: private
 #endif
 }
+
+}  // namespace redlock::detail

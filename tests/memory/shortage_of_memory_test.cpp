@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "memory/frugal_client.hpp"
+#include "redlock/detail/engine/call.hpp"
 
 namespace redlock::test {
 namespace {

@@ -28,8 +28,7 @@ struct UnopenedWill final : Will {
     }
 };
 
-class Core : public testing::Test {
-   protected:
+struct Core : testing::Test {
     using Lease = detail::Lease;
     using LeasePtr = detail::LeasePtr;
     using RoundPtr = detail::RoundPtr;
@@ -336,8 +335,7 @@ TEST_F(Core, R48_a_reader_follows_a_renewal_only_as_far_as_a_quorum_has_proved) 
 }
 
 // Two readers of one token. The first has extended it to a minute, and the follower renews for 20 s.
-class CoreFollower : public Core {
-   protected:
+struct CoreFollower : Core {
     CoreFollower() {
         follower->renewal = {20s, core.now() + 1h};
         EXPECT_TRUE(first->confirm_extension(*ask_to_extend(*first, 1min), core.now()));
