@@ -4,6 +4,7 @@
 
 #include <unistd.h>
 
+#include <array>
 #include <cstdlib>
 #include <functional>
 #include <map>
@@ -15,6 +16,18 @@
 #include "redlock/detail/settings/input.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail::settings {
+
+/// The settings that have a variable.
+inline constexpr auto names_with_variable = std::to_array<std::string_view>(
+    {"nodes", "nodes_file", "user", "password", "password_file", "sentinel_user", "sentinel_password",
+     "sentinel_password_file", "ca", "cert", "key", "server_name", "quarantine", "fence_ttl", "fence_suffix",
+     "queue_suffix", "meta_prefix"});
+
+[[nodiscard]] inline std::string variable_of(std::string_view name) {
+    std::string upper = "REDLOCK_";
+    for (const char c : name) upper.push_back(c == '_' ? c : static_cast<char>(c - 'a' + 'A'));
+    return upper;
+}
 
 /// Returns an empty string if the variable is not set, or if the program has more rights than whoever set it.
 [[nodiscard]] inline std::string variable(const std::string& name) {
