@@ -69,8 +69,9 @@ class UriParser;
 ///
 /// The sentinel forms ask the listed sentinels (port 26379 by default) for the named master and follow it
 /// through failovers. `user:password@` is the master's login; the query holds the sentinels' login. Schemes
-/// are case-insensitive, and `valkey` may replace `redis`, as in valkeys://. A password without a user
-/// belongs to the default user; a user without a password is an error.
+/// are case-insensitive, and `valkey` may replace `redis`, as in valkeys://. tcp:// means redis://, and may
+/// omit the colon before a password. A password without a user belongs to the default user; a user without a
+/// password is an error.
 ///
 /// User, password and path may contain %XX escapes. You must escape:
 /// - spaces, control characters and `://` everywhere;

@@ -30,6 +30,10 @@
 namespace redlock { inline namespace REDLOCK_ABI {
 
 namespace detail {
+/// True for Settings. This header must not declare that name, because many programs have their own.
+template <class T>
+inline constexpr bool is_settings = false;
+
 /// True if `lock` came from `locks` or is empty. Used by <redlock/asio.hpp>.
 template <class Transport, class Clock>
 [[nodiscard]] bool is_driven_by(const BasicLock<Transport, Clock>& lock,
@@ -103,6 +107,12 @@ class BasicRedlock {
     ///   Options::will.
     /// - std::logic_error: the hiredis headers do not match the hiredis library.
     explicit BasicRedlock(const Endpoints& nodes, const Options& options = Options::defaults());
+
+    /// Creates a client from the Settings of <redlock/production.hpp>: Redlock{Settings::from_environment()}.
+    /// Since 0.7.
+    template <class AnySettings>
+    requires detail::is_settings<AnySettings>
+    explicit BasicRedlock(const AnySettings& settings) : BasicRedlock{settings.nodes, settings.options} {}
 
     /// Accepts Redlock({"redis://a", "redis://b"}), which would otherwise try to copy a temporary Redlock.
     /// The empty pack stops this from being an initializer-list constructor. Overload resolution tries those

@@ -69,6 +69,7 @@ struct RetryPolicy {
 
 namespace detail {
 inline constexpr std::chrono::milliseconds default_node_timeout{50};
+class Wording;
 }  // namespace detail
 
 /// The options of one Redlock and all its locks.
@@ -211,6 +212,20 @@ struct Options {
     /// used once a quorum has confirmed, or for nodes that refuse connections. 0 to 1 min; 1 s covers a lost
     /// packet or a new connection. Since 0.5.
     std::optional<std::chrono::milliseconds> close_timeout{};
+
+    /// Makes an idle Redlock notice a restart, so that it counts the quarantine from then and not from its
+    /// next call. From its first call on, it asks the nodes for their time once in a quarter of
+    /// `restart_quarantine`, but at most once per `watch_interval`. If either is 0, it sends nothing.
+    /// Since 0.7.
+    bool watch_idle = false;
+
+    /// Like `credentials`, but for the sentinels of a redis+sentinel:// node. It is not called if the node's
+    /// URI has a sentinel_password. Since 0.7.
+    detail::FunctionMember<CredentialsFunction> sentinel_credentials{};
+
+    /// Settings sets this, so that remedies name its variables and settings. Null: they name the options.
+    /// Since 0.7.
+    std::shared_ptr<const detail::Wording> wording{};
 
     /// Returns the default options. They are shared because a temporary makes g++ 12 warn at -O3.
     [[nodiscard]] static const Options& defaults();

@@ -1,12 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-// The recommended options, and settings from the environment. No other header includes this one.
+// The recommended options, and settings from the environment or from your configuration. No other header
+// includes this one.
 //
-//     const auto settings = redlock::Settings::from_environment();
-//     redlock::Redlock locks{settings.nodes, settings.options};
+//     redlock::Redlock locks{redlock::Settings::from_environment()};
+//     redlock::Redlock locks{redlock::Settings::from({{"host", host}, {"port", port}, {"password",
+//     password}})};
 #pragma once
 
 #include <functional>
+#include <initializer_list>
+#include <iterator>
 #include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
 
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/endpoint.hpp"
@@ -21,13 +29,16 @@ namespace redlock { inline namespace REDLOCK_ABI {
 /// - `quorum_timeout` and `close_timeout` are 1 s, so that calls ride out a lost packet or a slow disk.
 /// - `fence_ttl` is ten minutes, so that unused names do not fill the nodes.
 /// - `owner` is "host:pid". In a forked child, call this function again.
-/// - The `observer` writes warnings and errors to standard error, with their level.
+/// - The `observer` writes warnings and errors to standard error, with their level. It writes the first
+///   failed call at once, and then sums up those with the same cause every ten seconds.
+/// - `watch_idle` is on, so that an idle client with a quarantine notices a restart.
 ///
 /// It sets no quarantine, so the nodes must be durable. docs/operate/nodes.md has the steps that keep their
 /// data.
 [[nodiscard]] Options production_options();
 
-/// The arguments for a Redlock's constructor. Since 0.6.
+/// The nodes and the options of a Redlock: pass it to the constructor. You may change any field first. Since
+/// 0.6.
 struct Settings {
     Endpoints nodes;  ///< the nodes of the Redlock
     Options options;  ///< its options
@@ -35,9 +46,49 @@ struct Settings {
     /// The type of openssl_tls().
     using MakeTls = std::function<std::shared_ptr<const Tls>(TlsOptions)>;
 
+    /// Names and values for from(): a brace list of pairs, or a range of pairs such as a std::map. It copies
+    /// the strings. Since 0.7.
+    class Entries {
+       public:
+        /// A name and its value. A null pointer, as from std::getenv(), counts as an empty string.
+        struct Entry {
+            template <detail::StringLike Name, detail::StringLike Value>
+            Entry(const Name& its_name, const Value& its_value)
+                : name{text_of(its_name)}, value{text_of(its_value)} {}
+            std::string name;
+            std::string value;
+        };
+
+        Entries(std::initializer_list<Entry> entries = {})
+            : list_{entries} {}  // NOLINT(google-explicit-constructor)
+
+        template <class Range>
+        requires requires(const Range& range) { Entry{std::begin(range)->first, std::begin(range)->second}; }
+        Entries(const Range& pairs) {  // NOLINT(google-explicit-constructor)
+            for (const auto& pair : pairs) list_.emplace_back(pair.first, pair.second);
+        }
+
+        /// Returns the entries, in order.
+        [[nodiscard]] const std::vector<Entry>& list() const noexcept { return list_; }
+
+       private:
+        template <class String>
+        [[nodiscard]] static std::string_view text_of(const String& text) {
+            if constexpr (detail::CString<String>) {
+                const char* const pointer = text;
+                return pointer != nullptr ? pointer : "";
+            } else {
+                return std::string_view{text};
+            }
+        }
+
+        std::vector<Entry> list_;
+    };
+
     /// Starts from production_options(), and reads the variables that the redlock command reads:
     /// - REDLOCK_NODES, or the file that REDLOCK_NODES_FILE names, or /etc/redlock/nodes;
     /// - REDLOCK_USER, and REDLOCK_PASSWORD or REDLOCK_PASSWORD_FILE;
+    /// - REDLOCK_SENTINEL_USER, and REDLOCK_SENTINEL_PASSWORD or REDLOCK_SENTINEL_PASSWORD_FILE;
     /// - REDLOCK_QUARANTINE, REDLOCK_FENCE_TTL, REDLOCK_FENCE_SUFFIX, REDLOCK_QUEUE_SUFFIX and
     ///   REDLOCK_META_PREFIX;
     /// - REDLOCK_CA, REDLOCK_CERT, REDLOCK_KEY and REDLOCK_SERVER_NAME.
@@ -50,7 +101,27 @@ struct Settings {
     /// file that is a pipe. Thread-safe, unless another thread changes the environment.
     template <class = detail::Lazy>
     [[nodiscard]] static Settings from_environment(const MakeTls& make_tls = {});
+
+    /// Like from_environment(), but your settings come first. Their names are those of the variables, in
+    /// lower case and without REDLOCK_, and these six, which have no variable:
+    /// - `host`, `port` (6379) and `db` (0) name one server, in place of `nodes`. A host that begins with '/'
+    /// is a socket.
+    /// - `tls`: "yes" or "no". For "yes", pass `redlock::openssl_tls` too.
+    /// - `owner`: see Options::owner.
+    /// - `environment`: "no" keeps all variables and /etc/redlock/nodes out.
+    ///
+    /// A password is taken literally, and an empty one means none. If you give `host`, `nodes` or
+    /// `nodes_file`, no variable applies to the login or to TLS. Any other setting that is missing or empty
+    /// falls back on its variable.
+    ///
+    /// Also throws std::invalid_argument for an unknown or repeated name, an empty address, `host`, `port` or
+    /// `db` beside `nodes`, and a user without a password. Since 0.7.
+    template <class = detail::Lazy>
+    [[nodiscard]] static Settings from(const Entries& entries, const MakeTls& make_tls = {});
 };
+
+template <>
+inline constexpr bool detail::is_settings<Settings> = true;
 
 }}  // namespace redlock
 

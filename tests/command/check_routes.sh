@@ -35,6 +35,19 @@ pids+=("$!")
 await 'the sentinel does not start' grep -q '+monitor' "$directory/sentinel.log"
 uses_node1 "redis+sentinel://127.0.0.1:$sentinel/main/3" 3 --quarantine 0
 
+# The sentinel gets a password.
+redis-cli -p "$sentinel" acl setuser default '>of sentinel' >/dev/null
+echo 'of sentinel' >"$directory/of-sentinel"
+route=(--quarantine 0 --nodes "redis+sentinel://127.0.0.1:$sentinel/main")
+expect 2 'set --sentinel-password-file or REDLOCK_SENTINEL_PASSWORD$' "${route[@]}" check
+expect 0 '' "${route[@]}" --sentinel-user default --sentinel-password-file "$directory/of-sentinel" list
+REDLOCK_SENTINEL_PASSWORD_FILE=$directory/of-sentinel expect 0 '' "${route[@]}" list
+REDLOCK_SENTINEL_PASSWORD=mistyped expect 2 'correct --sentinel-user and REDLOCK_SENTINEL_PASSWORD;' "${route[@]}" check
+never_said mistyped
+REDLOCK_SENTINEL_PASSWORD=mistyped expect 0 '' "${route[@]:0:3}" "${route[3]}?sentinel_password=of%20sentinel" list
+REDLOCK_SENTINEL_PASSWORD='of sentinel' expect 0 '^REDLOCK_NAME=b$' "${route[@]}" run b env
+never_said 'of sentinel'
+
 expect_output 3 --ca "$directory/none.pem" check
 if ! command -v openssl >/dev/null || grep -q 'without OpenSSL' "$directory/out"; then
     echo 'skipped: TLS needs openssl(1), and a redlock that was built with OpenSSL'

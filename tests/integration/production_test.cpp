@@ -65,7 +65,9 @@ TEST_F(Production, options_are_the_recommended_ones) {
         EXPECT_THAT(options.owner, ::testing::MatchesRegex(".+:" + std::to_string(::getpid())));
         EXPECT_NE(options.observer, nullptr);
         EXPECT_FALSE(options.credentials);
+        EXPECT_TRUE(options.watch_idle);
     }
+    EXPECT_FALSE(Options{}.watch_idle);
 }
 
 // A daemon may close standard error at any time, and a node's socket then gets its number.

@@ -9,6 +9,7 @@
 #include <map>
 #include <string>
 
+#include "support/standard_error.hpp"
 #include "support/variables.hpp"
 #include "tls/nodes_parts.hpp"
 
@@ -30,6 +31,39 @@ TEST_F(TlsProduction, takes_the_files_from_the_variables) {
     const Settings settings = Settings::from_environment(openssl_tls);
     Redlock locks{settings.nodes, settings.options};
     EXPECT_TRUE(got(locks.lock("name", {.wait = patience})));
+}
+
+TEST_F(TlsProduction, remedies_name_the_variables_or_the_settings) {
+    const RedisServer server{with_tls(/*asks_for_certificate=*/true)};
+    const auto complaint_about = [](const Settings::Entries& entries) {
+        const StandardError log;
+        Redlock locks{Settings::from(entries, openssl_tls)};
+        std::string failure;
+        EXPECT_TRUE(eventually(patience, [&] {
+            const auto lock = locks.try_lock("name", 10s);
+            if (!lock) failure = lock.error().message();
+            return lock || !log.lines(" refuses: ").empty() || !log.lines(" is down: ").empty();
+        }));
+        return failure.empty() ? failure : failure + log.lines("fix: ").at(0);
+    };
+    const auto names = [](const char* words) {
+        return ::testing::AllOf(::testing::HasSubstr(words),
+                                ::testing::Not(::testing::ContainsRegex("Options::|URI")));
+    };
+    const Variables variables{{{"REDLOCK_NODES", server.tls_uri()}}};
+    EXPECT_THAT(complaint_about({}), names("fix: REDLOCK_CA"));
+    EXPECT_THAT(complaint_about({{"ca", path("ca")}}), names("REDLOCK_CERT and REDLOCK_KEY"));
+    const std::string port = std::to_string(server.tls_port());
+    EXPECT_THAT(complaint_about({{"host", "127.0.0.1"}, {"port", port}}), names("the setting tls = yes"));
+    EXPECT_THAT(complaint_about({{"host", "127.0.0.1"}, {"port", port}, {"tls", "yes"}}),
+                names("fix: the setting ca"));
+    EXPECT_EQ(complaint_about({{"host", "127.0.0.1"},
+                               {"port", port},
+                               {"tls", "yes"},
+                               {"ca", path("ca")},
+                               {"cert", path("client")},
+                               {"key", path("client.key")}}),
+              "");
 }
 
 TEST_F(TlsProduction, names_a_bad_variable_and_never_a_secret) {

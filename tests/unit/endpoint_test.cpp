@@ -115,6 +115,18 @@ TEST(Endpoint, a_scheme_may_be_in_any_case_and_name_valkey) {
     EXPECT_TRUE(Endpoint{"valkey://h"}.same_server("redis://h"));
 }
 
+TEST(Endpoint, tcp_is_redis_as_kubernetes_and_redis_plus_plus_write_it) {
+    EXPECT_EQ(Endpoint{"tcp://10.0.0.1:6380"}.display(), "redis://10.0.0.1:6380");
+    EXPECT_EQ(Endpoint{"TCP://[::1]/2"}.display(), "redis://[::1]:6379/2");
+    EXPECT_TRUE(Endpoint{"tcp://h"}.same_server("redis://h"));
+    EXPECT_EQ(Endpoint{"tcp://alice:secret@h"}.user(), "alice");
+    for (const Endpoint node : {"tcp://secret@h", "tcp://:secret@h"}) {
+        EXPECT_EQ(node.user(), "");
+        EXPECT_EQ(node.password(), "secret");
+    }
+    EXPECT_EQ(complaint_about("tcp://secret@h:x").find("secret"), std::string::npos);
+}
+
 TEST(Endpoint, every_malformed_uri_is_named_and_explained) {
     const std::vector<std::pair<std::string, std::string>> bad = {
         {"", "begin with"},
@@ -140,7 +152,6 @@ TEST(Endpoint, every_malformed_uri_is_named_and_explained) {
         {"tls://h", "begin with rediss://"},
         {"redis+tls://h", "begin with rediss://"},
         {"TCP://h", "begin with redis://"},
-        {"tcp://h:1", "begin with redis://"},
         {"redis://:pa#ss@h", "write '#' as %23"},
         {"redis://:pa?ss@h", "'?' as %3F"},
         {"redis+sentinel://:pa#ss@s1/orders", "write '#' as %23"},

@@ -135,7 +135,7 @@ void examine_clock_for_programs(redlock::CheckReport& report) {
 Verdict verdict_on(redlock::Redlock& locks, const Settings& settings, const std::string& name) {
     Verdict verdict{locks.check(name).value()};
     auto& [report, voters, quorum, status, summary] = verdict;
-    if (!settings.sources["--fence-ttl"].is_set()) examine_clock_for_programs(report);
+    if (!settings.sources["fence_ttl"].is_set()) examine_clock_for_programs(report);
     for (Finding& finding : report.findings) {
         for (std::string* text : {&finding.what, &finding.why, &finding.remedy}) *text = in_our_words(*text);
     }

@@ -22,10 +22,11 @@ std::vector<char*> pointers_to(std::vector<std::string>& words) {
     return pointers;
 }
 
-/// The job gets neither the password nor the names, tokens and permit of an outer redlock run.
+/// The job gets neither the passwords nor the names, tokens and permit of an outer redlock run.
 bool is_inherited(std::string_view variable) {
     std::string_view name = variable.substr(0, variable.find('='));
-    if (name == "REDLOCK_PASSWORD" || name == "REDLOCK_PERMIT") return false;
+    if (name == "REDLOCK_PASSWORD" || name == "REDLOCK_SENTINEL_PASSWORD" || name == "REDLOCK_PERMIT")
+        return false;
     const auto separator = name.find_last_not_of("0123456789");
     if (separator != std::string_view::npos && name[separator] == '_') name = name.substr(0, separator);
     return name != "REDLOCK_NAME" && name != "REDLOCK_FENCING_TOKEN";

@@ -59,34 +59,36 @@ inline std::vector<std::string> unmarked(std::vector<std::string> words) {
 
 /// Adds the flags that a variable can replace; see Sources.
 inline void add_sources(CLI::App& app, redlock::detail::settings::Sources& sources) {
-    const auto add = [&](const char* flag, const std::string& type, const char* help) {
-        const auto keep = [&sources, flag, type](const std::string& text) {
+    const auto add = [&](const char* name, const std::string& type, const char* help) {
+        const auto keep = [&sources, name, type](const std::string& text) {
             // A script may pass an empty text for a flag that it does not need. But a WORD can be empty.
-            if (!text.empty() || type == "WORD") sources.flags[flag] = text;
+            if (!text.empty() || type == "WORD") sources.given[name] = text;
         };
-        return app.add_option_function<std::string>(flag, keep, help)->type_name(type);
+        return app.add_option_function<std::string>(sources.given_as(name), keep, help)->type_name(type);
     };
-    add("--nodes", "URI,URI,...", "the nodes");
-    add("--nodes-file", "FILE", "a file with their URIs (/etc/redlock/nodes)");
-    add("--user", "NAME", "log in as this user");
-    add("--password-file", "FILE", "its first line is the password; or set REDLOCK_PASSWORD");
+    add("nodes", "URI,URI,...", "the nodes");
+    add("nodes_file", "FILE", "a file with their URIs (/etc/redlock/nodes)");
+    add("user", "NAME", "log in as this user");
+    add("password_file", "FILE", "its first line is the password; or set REDLOCK_PASSWORD");
+    add("sentinel_user", "NAME", "log in to sentinels as this user");
+    add("sentinel_password_file", "FILE", "their password; or set REDLOCK_SENTINEL_PASSWORD");
     app.add_option_function<std::string>(
            "--quarantine",
            [&sources](const std::string& seconds) {  // a negative time means none
-               sources.flags["--quarantine"] = seconds_in(seconds) < 0 ? "" : seconds;
+               sources.given["quarantine"] = seconds_in(seconds) < 0 ? "" : seconds;
            },
            "how long a restarted node does not vote; needed for sentinels and clusters")
         ->transform(time_in_seconds)
         ->type_name("TIME");
-    add("--ca", "FILE", "the CAs that sign the nodes' certificates, for rediss://");
-    add("--cert", "FILE", "our certificate");
-    add("--key", "FILE", "its key");
-    add("--server-name", "NAME", "the name in the nodes' certificates");
-    add("--fence-ttl", "TIME", "how long the nodes keep an unused fencing counter (1d)")
+    add("ca", "FILE", "the CAs that sign the nodes' certificates, for rediss://");
+    add("cert", "FILE", "our certificate");
+    add("key", "FILE", "its key");
+    add("server_name", "NAME", "the name in the nodes' certificates");
+    add("fence_ttl", "TIME", "how long the nodes keep an unused fencing counter (1d)")
         ->transform(time_in_seconds);
-    add("--fence-suffix", "WORD", "ends the key of a fencing counter (redlock-fence)");
-    add("--queue-suffix", "WORD", "ends the key of a queue of waiters (redlock-queue)");
-    add("--meta-prefix", "WORD", "starts the two keys that describe a node (redlock-)");
+    add("fence_suffix", "WORD", "ends the key of a fencing counter (redlock-fence)");
+    add("queue_suffix", "WORD", "ends the key of a queue of waiters (redlock-queue)");
+    add("meta_prefix", "WORD", "starts the two keys that describe a node (redlock-)");
     for (CLI::Option* option : app.get_options()) {
         if (option->get_expected_min() > 0)
             option->group("Settings, or variables such as REDLOCK_NODES and REDLOCK_FENCE_TTL");

@@ -32,7 +32,7 @@ std::shared_ptr<const redlock::Tls> make_tls([[maybe_unused]] const redlock::Tls
 /// Writes errors to standard error, and more with --verbose.
 class Log final : public redlock::detail::CombinedObserver {
    public:
-    Log(int verbosity, const std::string& login_hint)
+    Log(int verbosity, const library::LoginHint::Texts& login_hint)
         : CombinedObserver{{log_from(verbosity == 0   ? Level::error
                                      : verbosity == 1 ? Level::info
                                                       : Level::debug),
@@ -69,10 +69,7 @@ class Log final : public redlock::detail::CombinedObserver {
 
 bool Settings::is_verbose() const { return verbosity > 0 || ::isatty(STDERR_FILENO) == 1; }
 
-redlock::Endpoints nodes_of(const Settings& settings) {
-    return library::nodes_from(settings.sources,
-                               "--nodes, --nodes-file, REDLOCK_NODES or REDLOCK_NODES_FILE");
-}
+redlock::Endpoints nodes_of(const Settings& settings) { return library::nodes_from(settings.sources); }
 
 redlock::Options options_of(const Settings& settings, const redlock::Endpoints& nodes) {
     redlock::Options options;
@@ -80,8 +77,7 @@ redlock::Options options_of(const Settings& settings, const redlock::Endpoints& 
     options.connect_timeout = milliseconds_of(settings.connect_timeout_s, "--connect-timeout");
     options.client_name = "redlock-command";
     options.owner = library::owner_of_this_process();
-    const std::string hint =
-        library::add_settings<redlock::Redlock>(options, settings.sources, nodes, make_tls);
+    const auto hint = library::add_settings<redlock::Redlock>(options, settings.sources, nodes, make_tls);
     options.observer = std::make_shared<Log>(settings.verbosity, hint);
     return options;
 }

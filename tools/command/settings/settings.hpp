@@ -23,7 +23,8 @@ inline constexpr int not_found = 127;       ///< the command does not exist
 
 /// Options that all subcommands share.
 struct Settings {
-    redlock::detail::settings::Sources sources{};  ///< the flags that have a variable
+    redlock::detail::settings::Sources sources{
+        redlock::detail::settings::Setting::Kind::flag};  ///< the flags that have a variable
     double node_timeout_s = 0.5;
     double connect_timeout_s = 1;
     int verbosity = 0;

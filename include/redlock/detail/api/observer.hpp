@@ -2,11 +2,13 @@
 // Formats events as log lines. Included at the end of observer.hpp.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <functional>
 #include <initializer_list>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -23,7 +25,7 @@ namespace redlock { inline namespace REDLOCK_ABI {
 
 namespace detail {
 
-class LogObserver final : public Observer {
+class LogObserver : public Observer {
    public:
     using Log = std::function<void(Level, std::string_view)>;
 
@@ -64,8 +66,9 @@ class LogObserver final : public Observer {
     void on_not_acquired(const NotAcquiredEvent& event) override {
         const errc code = event.failure.code();
         const bool is_usual = code == errc::contended || code == errc::cancelled;
-        write(is_usual ? Level::debug : Level::error,
-              {"failed to lock after ", in_ms(event.took), ": ", event.failure.message()});
+        const Level level = is_usual ? Level::debug : Level::error;
+        if (!is_due(level, {event.at, "failed to lock", code, event.failure.nodes()})) return;
+        write(level, {"failed to lock after ", in_ms(event.took), ": ", event.failure.message()});
     }
     void on_extended(const ExtendedEvent& event) override {
         const std::string_view what = event.is_renewal ? "renewal" : "extension";
@@ -74,14 +77,16 @@ class LogObserver final : public Observer {
                                         in_ms(event.remaining), " more"});
         }
         // A renewal goes on. If that does not help, on_renewal_late() and on_lost() follow.
-        write(event.is_renewal ? Level::info : Level::warning,
-              {what, " of ", in_quotes(event.resources), " failed: ", to_string(*event.failure), "; ",
-               in_ms(event.remaining), " left", votes_in_words(event.nodes)});
+        const Level level = event.is_renewal ? Level::info : Level::warning;
+        if (!is_due(level, {event.at, "an extension failed", event.failure, event.nodes})) return;
+        write(level, {what, " of ", in_quotes(event.resources), " failed: ", to_string(*event.failure), "; ",
+                      in_ms(event.remaining), " left", votes_in_words(event.nodes)});
     }
     void on_shared(const SharedEvent& event) override {
         write(Level::debug, {"shared ", in_quotes(event.resources), " after ", in_ms(event.took)});
     }
     void on_renewal_late(const RenewalLateEvent& event) override {
+        if (!is_due(Level::warning, {event.at, "a renewal was late", std::nullopt, {}})) return;
         write(Level::warning,
               {"the renewal of ", in_quotes(event.resources), " is late: ", in_ms(event.remaining),
                " left; fix: check the nodes and their load, or raise the ttl"});
@@ -107,10 +112,11 @@ class LogObserver final : public Observer {
         const std::size_t quorum = quorum_of(event.nodes.size());
         const bool is_free = !event.failure || without_key >= quorum;
         const Level if_doubtful = without_key + slow >= quorum ? Level::info : Level::warning;
-        write(is_free ? Level::debug : if_doubtful,
-              {how, in_quotes(event.resources), " after ", in_ms(event.held_for),
-               is_free ? "" : "; no quorum confirmed it, so it may last until its ttl ends",
-               votes_in_words(event.nodes)});
+        const Level level = is_free ? Level::debug : if_doubtful;
+        if (!is_due(level, {event.at, "a release was not confirmed", event.failure, event.nodes})) return;
+        write(level, {how, in_quotes(event.resources), " after ", in_ms(event.held_for),
+                      is_free ? "" : "; no quorum confirmed it, so it may last until its ttl ends",
+                      votes_in_words(event.nodes)});
     }
     void on_not_covered(const NotCoveredEvent& event) override {
         write(Level::warning, {"the will does not cover ", in_quotes(event.resources), " and locks like it: ",
@@ -165,6 +171,25 @@ class LogObserver final : public Observer {
         write(Level::warning, {event.count, " events were dropped: the log is too slow"});
     }
 
+   protected:
+    /// What an outage causes once for each call or lock.
+    struct Setback {
+        std::chrono::steady_clock::time_point at;
+        std::string_view what;  ///< a literal, which "5 more times" can follow
+        std::optional<errc> code;
+        const std::vector<NodeReport>& nodes;
+    };
+
+    /// Returns false to leave out the line for a setback.
+    [[nodiscard]] virtual bool admits(Level /*level*/, const Setback& /*setback*/) { return true; }
+
+    void write(Level level, std::initializer_list<Part> parts) {
+        if (level < least_) return;
+        const std::string text = printable(joined(parts));
+        const std::lock_guard lock{mutex_};
+        log_(level, text);
+    }
+
    private:
     using Health = NodeHealthEvent::State;
     struct Words {
@@ -197,11 +222,8 @@ class LogObserver final : public Observer {
                 "renew it, or raise the ttl; if you do renew it, look for a pause of the process"};
     }
 
-    void write(Level level, std::initializer_list<Part> parts) {
-        if (level < least_) return;
-        const std::string text = printable(joined(parts));
-        const std::lock_guard lock{mutex_};
-        log_(level, text);
+    [[nodiscard]] bool is_due(Level level, const Setback& setback) {
+        return level >= least_ && admits(level, setback);
     }
 
     const Log log_;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Defines production_options() and Settings::from_environment(). Included at the end of production.hpp.
+// Defines production_options() and the functions of Settings. Included at the end of production.hpp.
 #pragma once
 
 #include <fcntl.h>
@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "redlock/detail/api/binding.hpp"
+#include "redlock/detail/api/summing_log.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/inline.hpp"
 #include "redlock/detail/base/system_errors.hpp"
@@ -32,29 +33,23 @@ inline void log_to_stderr(Level level, std::string_view text) {
     [[maybe_unused]] const auto written = ::write(STDERR_FILENO, line.data(), line.size());
 }
 
-/// The log's own remedy for a refused login names only the options.
-[[nodiscard]] inline std::shared_ptr<Observer> login_hint(std::string cause) {
-    if (cause.empty()) cause = "check REDLOCK_PASSWORD or REDLOCK_PASSWORD_FILE, REDLOCK_USER, and the URIs";
-    return std::make_shared<settings::LoginHint>(
-        std::move(cause), [](const std::string& text) { log_to_stderr(Level::warning, printable(text)); });
-}
-
 inline std::shared_ptr<const Tls> refuse_tls(const TlsOptions& /*options*/) {
     throw std::invalid_argument{
-        "a node has rediss://, so include <redlock/tls.hpp>, link redlock::tls, and call "
-        "Settings::from_environment(redlock::openssl_tls)"};
+        "a node uses TLS, so include <redlock/tls.hpp>, link redlock::tls, and pass redlock::openssl_tls to "
+        "Settings::from_environment() or Settings::from()"};
 }
 
 template <class Locks>
-[[nodiscard]] Settings settings_from_environment(const Settings::MakeTls& make_tls) {
-    const settings::Sources sources;
-    Settings found{settings::nodes_from(sources, "REDLOCK_NODES or REDLOCK_NODES_FILE"),
-                   production_options()};
+[[nodiscard]] Settings settings_from(const settings::Sources& sources, const Settings::MakeTls& make_tls) {
+    const auto warn = [](const std::string& text) { log_to_stderr(Level::warning, printable(text)); };
+    Settings found{settings::nodes_from(sources), production_options()};
     Options& options = found.options;
-    if (const std::string why = settings::ignored_variable(); !why.empty())
-        log_to_stderr(Level::warning, why);
-    std::string cause = settings::add_settings<Locks>(options, sources, found.nodes, make_tls);
-    options.observer = combine_observers({options.observer, login_hint(std::move(cause))});
+    if (const std::string why = sources.ignored_variable(); !why.empty()) warn(why);
+    if (settings::Setting owner = sources["owner"]; owner.is_set()) options.owner = std::move(owner.text);
+    auto hints = settings::add_settings<Locks>(options, sources, found.nodes, make_tls);
+    if (!hints.of_nodes.empty() || !hints.of_sentinels.empty())
+        options.observer = combine_observers(
+            {options.observer, std::make_shared<settings::LoginHint>(std::move(hints), warn)});
     try {
         validated(found.nodes.list(), options);
     } catch (const std::invalid_argument& error) {
@@ -72,18 +67,24 @@ REDLOCK_INLINE Options production_options() {
     options.close_timeout = 1s;
     options.fence_ttl = 10min;
     options.owner = detail::settings::owner_of_this_process();
-    options.observer = log_to(detail::log_to_stderr, Level::warning);
+    options.observer = std::make_shared<detail::SummingLog>(detail::log_to_stderr);
+    options.watch_idle = true;
     return options;
 }
 
 template <class>
-Settings Settings::from_environment(const MakeTls& make_tls) try {
-    return detail::settings_from_environment<BasicRedlock<hiredis::Transport, LeaseClock>>(
-        make_tls ? make_tls : detail::refuse_tls);
+Settings Settings::from(const Entries& entries, const MakeTls& make_tls) try {
+    return detail::settings_from<BasicRedlock<hiredis::Transport, LeaseClock>>(
+        detail::settings::sources_of(entries.list()), make_tls ? make_tls : detail::refuse_tls);
 } catch (const std::invalid_argument& error) {
     throw std::invalid_argument{"redlock: " + detail::printable(detail::words_for(error))};
 } catch (const std::runtime_error& error) {
     throw std::runtime_error{"redlock: " + detail::printable(detail::words_for(error))};
+}
+
+template <class L>
+Settings Settings::from_environment(const MakeTls& make_tls) {
+    return from<L>({}, make_tls);
 }
 
 }}  // namespace redlock

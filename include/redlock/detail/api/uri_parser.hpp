@@ -73,7 +73,7 @@ class UriParser {
             std::string_view theirs;
             std::string_view ours;
         };
-        for (const Name& name : {Name{"tls", "rediss"}, Name{"redis+tls", "rediss"}, Name{"tcp", "redis"},
+        for (const Name& name : {Name{"tls", "rediss"}, Name{"redis+tls", "rediss"},
                                  Name{"sentinel", "redis+sentinel"}, Name{"redis-sentinel", "redis+sentinel"},
                                  Name{"cluster", "redis+cluster"}, Name{"redis-cluster", "redis+cluster"}}) {
             if (scheme == name.theirs) fail(uri, joined({"it must begin with ", name.ours, "://"}));
@@ -244,7 +244,8 @@ class UriParser {
             *value = decode(uri, field.substr(equals + 1));
             if (!is_last) rest.remove_prefix(end + 1);
         }
-        if (endpoint_.sentinel_password_.empty()) fail(uri, "a sentinel_user needs a sentinel_password");
+        if (endpoint_.sentinel_password_.empty())
+            fail(uri, "a sentinel_user needs a sentinel_password; give both here, or neither");
     }
 
     void parse_unix(std::string_view uri, std::string_view rest) {
@@ -278,6 +279,9 @@ class UriParser {
         const std::size_t colon = login.find(':');
         endpoint_.user_ = decode(uri, login.substr(0, colon));
         if (colon != std::string_view::npos) endpoint_.password_ = decode(uri, login.substr(colon + 1));
+        // redis-plus-plus writes tcp://password@host.
+        if (colon == std::string_view::npos && (uri.starts_with('t') || uri.starts_with('T')))
+            endpoint_.user_.swap(endpoint_.password_);
         if (endpoint_.password_.empty())
             fail(uri, "the password is missing: write user:password@, or :password@ if there is no user");
         return rest.substr(at + 1);

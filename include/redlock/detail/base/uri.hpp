@@ -17,11 +17,13 @@ inline void to_lower(std::string& text) noexcept {
     }
 }
 
-/// Returns what precedes "://", in lower case and with "redis" for "valkey"; empty if there is no "://".
+/// Returns what precedes "://", in lower case and with "redis" for "valkey" and "tcp". Returns nothing if
+/// there is no "://".
 [[nodiscard]] inline std::string scheme_of(std::string_view uri) {
     const std::size_t end = uri.find("://");
     std::string scheme{uri.substr(0, end == std::string_view::npos ? 0 : end)};
     to_lower(scheme);
+    if (scheme == "tcp") return "redis";
     return scheme.starts_with("valkey") ? joined({"redis", std::string_view{scheme}.substr(6)}) : scheme;
 }
 

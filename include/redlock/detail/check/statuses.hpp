@@ -52,9 +52,9 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
     return status;
 }
 
-/// Asks all nodes for their time, unless Options::ask_nodes forbids it, and returns their statuses.
+/// Connects, and asks all nodes for their time, unless Options::ask_nodes forbids it.
 template <class L = Lazy>
-Dependent<L, Task<std::vector<NodeStatus>>> gather_statuses(Scheduler& scheduler) {
+Dependent<L, Task<RoundPtr>> ask_for_time(Scheduler& scheduler) {
     const auto connect_by = scheduler.now() + scheduler.options().connect_timeout;
     co_await scheduler.next_turn(nullptr);
     if (scheduler.nodes().connect_quorum() == Sent::connecting)
@@ -64,9 +64,18 @@ Dependent<L, Task<std::vector<NodeStatus>>> gather_statuses(Scheduler& scheduler
         time_command(),
         {round_kinds::ask_all, started, started + scheduler.deadlines().limit({}), Patience{}});
     if (scheduler.options().ask_nodes) co_await scheduler.verdict_of(round, nullptr);
+    co_return round;
+}
+
+template <class L = Lazy>
+Dependent<L, Task<std::vector<NodeStatus>>> gather_statuses(Scheduler& scheduler) {
+    const RoundPtr round = co_await ask_for_time<L>(scheduler);
     std::vector<NodeStatus> statuses;
-    for (std::size_t i = 0; i < scheduler.size(); ++i)
+    for (std::size_t i = 0; i < scheduler.size(); ++i) {
         statuses.push_back(status_of(scheduler, i, round->ballots[i]));
+        scheduler.context().reword(statuses.back().detail);
+        scheduler.context().reword(statuses.back().last_fault);
+    }
     co_return statuses;
 }
 

@@ -20,18 +20,20 @@
 #include "redlock/detail/base/threads.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/client/callback_threads.hpp"
+#include "redlock/detail/client/idle_watch.hpp"
 #include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/renewal/renewer.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
-/// Runs the renewer when a lease is due, and finishes what callers have left unfinished. The engine treats it
-/// like any other waiting caller. The thread starts when it first has work. It leaves user code to
-/// CallbackThreads, so that it is always on time. Thread-safe, unless noted.
+/// Runs the renewer and the IdleWatch when they are due, and finishes what callers have left unfinished. The
+/// engine treats it like any other waiting caller. The thread starts when it first has work. It leaves user
+/// code to CallbackThreads, so that it is always on time. Thread-safe, unless noted.
 template <class = Lazy>
 class BackgroundThread final {
    public:
-    BackgroundThread(Engine& engine, Renewer<>& renewer) : engine_{engine}, renewer_{renewer} {}
+    BackgroundThread(Engine& engine, Renewer<>& renewer, IdleWatch<>& idle_watch)
+        : engine_{engine}, renewer_{renewer}, idle_watch_{idle_watch} {}
 
     /// Call this before anything else. The owner keeps the engine alive.
     void set_owner(std::weak_ptr<void> owner) noexcept { owner_ = std::move(owner); }
@@ -148,8 +150,11 @@ class BackgroundThread final {
             const bool is_renewing = renewer_.tasks() > 0;
             if (is_renewing && !recycler) recycler.emplace();
             if (!is_renewing && !is_next_batch(due)) recycler.reset();
-            // The background tasks of renewed leases must not wait for a caller or a busy event loop.
-            const bool has_background_tasks = engine_.has_background_tasks() && renewer_.renews_any();
+            due = first_of(due, idle_watch_.run_due());
+            // A look, and the background tasks of renewed leases, must not wait for a caller or a busy event
+            // loop.
+            const bool has_background_tasks =
+                engine_.has_background_tasks() && (renewer_.renews_any() || idle_watch_.is_looking());
             std::unique_lock lock{mutex_};
             if (stop_by_ && (!is_renewing || has_passed(*stop_by_, engine_.now()))) return;
             if (reminder_ && has_passed(*reminder_, engine_.now())) {
@@ -226,6 +231,7 @@ class BackgroundThread final {
 
     Engine& engine_;
     Renewer<>& renewer_;
+    IdleWatch<>& idle_watch_;
     std::weak_ptr<void> owner_;
     Ref<CallbackThreads> callback_threads_;  ///< created by this thread for its first callback
 

@@ -141,18 +141,22 @@ inline constexpr std::string_view silent_end_remedy =
 /// `is_from_sentinels` is true if the sentinels refused the login, false if the server did.
 [[nodiscard]] inline std::string_view login_remedy(std::string_view fault, bool is_from_sentinels) noexcept {
     constexpr std::string_view no_password =
-        "remove sentinel_password from the URI: the sentinels have no password";
+        "remove sentinel_password in the URI or Options::sentinel_credentials: the sentinels have no "
+        "password";
     constexpr std::array sentinel_remedies{
-        Remedy{"NOAUTH", "…?sentinel_password=… in the URI, and sentinel_user=… if they have users"},
+        Remedy{"NOAUTH", "set sentinel_password in the URI or Options::sentinel_credentials"},
         Remedy{"WRONGPASS",
-               "correct sentinel_password and sentinel_user in the URI; remove both if the sentinels have no "
-               "password"},
+               "correct sentinel_user and sentinel_password in the URI or Options::sentinel_credentials; "
+               "remove both if the sentinels have no password"},
         Remedy{"ERR AUTH", no_password},
         Remedy{"sent AUTH", no_password},
-        Remedy{"'auth'", "remove sentinel_user from the URI: these sentinels have no users"},
+        Remedy{"'auth'",
+               "remove sentinel_user in the URI or Options::sentinel_credentials: these sentinels have no "
+               "users"},
         Remedy{"protected mode",
-               "set a password on the sentinels and sentinel_password in the URI, but all their other "
-               "clients then need it too; or protected-mode no, if a firewall keeps strangers out"},
+               "set a password on the sentinels, which all their other clients then need too, and set "
+               "sentinel_password in the URI or Options::sentinel_credentials; or protected-mode no, if a "
+               "firewall keeps strangers out"},
         Remedy{"max number of clients",
                "raise maxclients on the sentinels, or look for a client that leaks connections"},
         Remedy{
@@ -164,18 +168,21 @@ inline constexpr std::string_view silent_end_remedy =
                           "correct the master's name, and the hosts and ports of the sentinels, in the URI");
     }
     constexpr std::array server_remedies{
-        Remedy{"NOAUTH", "give the user and the password in the URI, or Options::credentials"},
+        Remedy{"NOAUTH", "set the password in the URI or Options::credentials"},
+        Remedy{"WRONGPASS",
+               "correct the user and the password in the URI or Options::credentials; or create the user on "
+               "this server: replicas do not get it, nor does a restart keep it unless you save it "
+               "(docs/operate/access.md)"},
+        Remedy{"invalid password", "correct the password in the URI or Options::credentials"},
         Remedy{
-            "WRONGPASS",
-            "correct the user and the password in the URI, or what Options::credentials returns; or create "
-            "the user on this server: replicas do not get it, nor does a restart keep it unless you save it "
-            "(docs/operate/access.md)"},
-        Remedy{"invalid password", "correct the password in the URI, or what Options::credentials returns"},
-        Remedy{"protected mode",
-               "set a password on the server and in the URI, but all its other clients then need it too; or "
-               "protected-mode no, if a firewall keeps strangers out"},
-        Remedy{"'auth'", "leave the user out of the URI: the server has no users (before Redis 6)"},
-        Remedy{"AUTH", "leave the user or the password out of the URI if the server has none"},
+            "protected mode",
+            "set a password on the server, which all its other clients then need too, and set the password "
+            "in the URI or Options::credentials; or protected-mode no, if a firewall keeps strangers out"},
+        Remedy{
+            "'auth'",
+            "remove the user in the URI or Options::credentials: the server has no users (before Redis 6)"},
+        Remedy{"AUTH",
+               "remove the user and the password in the URI or Options::credentials if the server has none"},
         Remedy{"DB index", "a database in the URI that exists (see the server's databases setting)"},
         Remedy{"select", "ACL SETUSER <user> +select, or no database in the URI"},
         Remedy{"SELECT", "no database in the URI: the server has none"},

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Turns flags and variables into the nodes and the options, for Settings::from_environment() and the command.
+// Turns flags, entries and variables into the nodes and the options, for Settings and the command.
 #pragma once
 
 #include <unistd.h>
@@ -18,10 +18,13 @@
 
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/system_errors.hpp"
+#include "redlock/detail/base/wording.hpp"
 #include "redlock/detail/settings/durations.hpp"
+#include "redlock/detail/settings/entries.hpp"
 #include "redlock/detail/settings/input.hpp"
 #include "redlock/detail/settings/login.hpp"
 #include "redlock/detail/settings/node_list.hpp"
+#include "redlock/detail/settings/phrases.hpp"
 #include "redlock/detail/settings/sources.hpp"
 #include "redlock/endpoint.hpp"
 #include "redlock/options.hpp"
@@ -49,8 +52,10 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail::settings {
     return nodes_in(list.source, list.text, false);
 } catch (const std::invalid_argument&) {
     if (!is_regular_file(list.text)) throw;
-    throw std::invalid_argument{joined(
-        {list.source, " takes URIs; for a file, use ", list.source, list.is_flag() ? "-file" : "_FILE"})};
+    throw std::invalid_argument{joined({list.source, " takes URIs; for a file, use ", list.source,
+                                        list.is_flag()    ? "-file"
+                                        : list.is_entry() ? "_file"
+                                                          : "_FILE"})};
 }
 
 /// Everybody on the machine sees the command lines of all processes.
@@ -65,41 +70,40 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail::settings {
     return nodes;
 }
 
-/// `ways` lists for a message how the user can name the nodes.
-[[nodiscard]] inline Endpoints nodes_from(const Sources& sources, std::string_view ways) {
-    const Setting list = sources.raw("--nodes");
+/// Says how the user can name the nodes.
+[[nodiscard]] inline std::string_view ways_to_name_nodes(const Sources& sources) {
+    if (sources.is_command()) return "--nodes, --nodes-file, REDLOCK_NODES or REDLOCK_NODES_FILE";
+    return sources.given.empty() ? "REDLOCK_NODES or REDLOCK_NODES_FILE"
+                                 : "the setting host or nodes, with REDLOCK_NODES or REDLOCK_NODES_FILE";
+}
+
+[[nodiscard]] inline Endpoints nodes_from(const Sources& sources) {
+    if (sources.has("host")) return node_at_host(sources);
+    const Setting list = sources.raw("nodes");
     if (list.is_flag()) return nodes_in_flag(list);
-    if (!is_blank(list.text) && !sources.raw("--nodes-file").is_flag()) return nodes_in_value(list);
-    if (const Setting file = sources["--nodes-file"]; file.is_set()) return nodes_in_file(file);
+    if (!is_blank(list.text) && !sources.raw("nodes_file").is_flag()) return nodes_in_value(list);
+    if (const Setting file = sources["nodes_file"]; file.is_set()) return nodes_in_file(file);
+    if (!sources.has_environment)
+        throw std::invalid_argument{"no nodes: name them with the setting host, nodes or nodes_file"};
     const std::string path = "/etc/redlock/nodes";
     if (::access(path.c_str(), F_OK) == 0 || errno != ENOENT)
-        return nodes_in_file({"the default nodes file", path});
-    if (const std::string why = ignored_variable(); !why.empty())
+        return nodes_in_file({Setting::Kind::variable, "the default nodes file", path});
+    if (const std::string why = sources.ignored_variable(); !why.empty())
         throw std::invalid_argument{joined({"no nodes: name them in ", path, "; ", why})};
-    throw std::invalid_argument{joined({"no nodes: name them with ", ways, ", or in ", path,
-                                        ", as in redis://10.0.0.1,redis://10.0.0.2,redis://10.0.0.3"})};
+    throw std::invalid_argument{
+        joined({"no nodes: name them with ", ways_to_name_nodes(sources), ", or in ", path,
+                ", as in redis://10.0.0.1 or redis://10.0.0.1,redis://10.0.0.2,redis://10.0.0.3"})};
 }
 
 // ---- the options -----------------------------------------------------------------------------------------
 
-/// Rewrites the library's complaint about an option so that it names the variable. A text that is not valid
-/// may be anything, so it is left out.
+/// Rewrites the library's complaint about an option so that it names the variable or entry. A text that is
+/// not valid may be anything, so it is left out.
 [[nodiscard]] inline std::invalid_argument naming_variables(const std::invalid_argument& error,
                                                             const Sources& sources) {
-    constexpr std::array<std::pair<std::string_view, std::string_view>, 9> flag_of{{
-        {"Options::restart_quarantine", "--quarantine"},
-        {"Options::fence_ttl", "--fence-ttl"},
-        {"Options::fence_suffix", "--fence-suffix"},
-        {"Options::queue_suffix", "--queue-suffix"},
-        {"Options::meta_prefix", "--meta-prefix"},
-        {"TlsOptions::ca_file", "--ca"},
-        {"TlsOptions::cert_file", "--cert"},
-        {"TlsOptions::key_file", "--key"},
-        {"TlsOptions::server_name", "--server-name"},
-    }};
     std::string text{words_for(error)};
-    for (const auto& [option, flag] : flag_of) {
-        const Setting setting = sources.raw(flag);
+    for (const auto& [option, name] : name_of_option) {
+        const Setting setting = sources.raw(name);
         const std::size_t at = text.find(option);
         if (setting.is_flag() || at == npos) continue;
         const bool quotes_value = at == 0 && text.compare(option.size(), 5, " is '") == 0;
@@ -119,12 +123,12 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail::settings {
 
 /// Sets what all clients must agree on.
 inline void add_agreements(Options& options, const Sources& sources) {
-    options.restart_quarantine = time_in(sources["--quarantine"]);
-    options.fence_ttl = time_in(sources["--fence-ttl"]).value_or(options.fence_ttl);
-    for (const auto& [flag, word] : {std::pair{"--fence-suffix", &options.fence_suffix},
-                                     std::pair{"--queue-suffix", &options.queue_suffix},
-                                     std::pair{"--meta-prefix", &options.meta_prefix}}) {
-        if (Setting setting = sources[flag]; setting.is_set()) *word = std::move(setting.text);
+    options.restart_quarantine = time_in(sources["quarantine"]);
+    options.fence_ttl = time_in(sources["fence_ttl"]).value_or(options.fence_ttl);
+    for (const auto& [name, word] :
+         {std::pair{"fence_suffix", &options.fence_suffix}, std::pair{"queue_suffix", &options.queue_suffix},
+          std::pair{"meta_prefix", &options.meta_prefix}}) {
+        if (Setting setting = sources[name]; setting.is_set()) *word = std::move(setting.text);
     }
     options.validate();
 }
@@ -132,44 +136,61 @@ inline void add_agreements(Options& options, const Sources& sources) {
 /// Returns nothing if no node uses TLS.
 [[nodiscard]] inline std::optional<TlsOptions> tls_options_from(const Sources& sources,
                                                                 const Endpoints& nodes) {
+    const std::optional<bool> wanted = switch_in(sources["tls"]);
+    for (const Endpoint& node : nodes.list()) {
+        if (wanted.value_or(node.uses_tls()) == node.uses_tls()) continue;
+        throw std::invalid_argument{
+            joined({"the setting tls contradicts the URI ", node.display(), "; TLS needs rediss://"})};
+    }
+    if (!wanted.value_or(true)) return std::nullopt;
     if (std::ranges::none_of(nodes.list(), &Endpoint::uses_tls)) {
         // The user believes that the connections are encrypted, unless a flag names other nodes for once.
-        const bool has_other_nodes =
-            sources.raw("--nodes").is_flag() || sources.raw("--nodes-file").is_flag();
-        for (const char* flag : {"--ca", "--cert", "--key", "--server-name"}) {
-            const Setting setting = sources.raw(flag);
+        const bool has_other_nodes = sources.raw("nodes").is_flag() || sources.raw("nodes_file").is_flag();
+        for (const char* name : {"ca", "cert", "key", "server_name"}) {
+            const Setting setting = sources.raw(name);
             // A script may keep the name of its lock in REDLOCK_KEY.
             const bool may_be_unrelated = has_other_nodes || setting.source == "REDLOCK_KEY";
             if (!setting.is_flag() && (may_be_unrelated || is_blank(setting.text))) continue;
             throw std::invalid_argument{setting.source +
-                                        " is for nodes with rediss://, but no node has that"};
+                                        (sources.has("host")
+                                             ? " is for TLS, so set tls to yes or no"
+                                             : " is for nodes with rediss://, but no node has that")};
         }
         return std::nullopt;
     }
-    const auto file = [&sources](const char* flag) {
-        const Setting setting = sources[flag];
+    const auto file = [&sources](const char* name) {
+        const Setting setting = sources[name];
         if (!setting.is_flag() && setting.is_set() && ::access(setting.text.c_str(), R_OK) != 0)
             throw unreadable(setting.source, setting.text, errno);
         return setting.text;
     };
-    return TlsOptions{.ca_file = file("--ca"),
-                      .cert_file = file("--cert"),
-                      .key_file = file("--key"),
-                      .server_name = sources["--server-name"].text};
+    return TlsOptions{.ca_file = file("ca"),
+                      .cert_file = file("cert"),
+                      .key_file = file("key"),
+                      .server_name = sources["server_name"].text};
 }
 
 /// Adds all settings to `options`, whose timeouts must be set already. Calls `make_tls` if a node needs it.
-/// Returns the text for a LoginHint. Reads each file once, because it may be a pipe.
+/// Reads each file once, because it may be a pipe.
 template <class Locks, class MakeTls>
-[[nodiscard]] std::string add_settings(Options& options, const Sources& sources, const Endpoints& nodes,
-                                       const MakeTls& make_tls) {
+[[nodiscard]] LoginHint::Texts add_settings(Options& options, const Sources& sources, const Endpoints& nodes,
+                                            const MakeTls& make_tls) {
     try {
         add_agreements(options, sources);
         if (auto tls = tls_options_from(sources, nodes)) options.tls = make_tls(*std::move(tls));
     } catch (const std::invalid_argument& error) {
         throw naming_variables(error, sources);
     }
-    return add_credentials<Locks>(options, sources, nodes);
+    Wording::Phrases phrases;
+    // The trials of the nodes' password may have to ask the sentinels.
+    const std::string of_sentinels = add_sentinel_credentials<Locks>(options, sources, nodes, phrases);
+    const std::string of_nodes = add_credentials<Locks>(options, sources, nodes, phrases);
+    if (!sources.is_command()) {  // the command rewrites its whole output
+        if (sources.has("host")) add_host_phrases(phrases);
+        add_option_phrases(phrases, sources);
+    }
+    options.wording = std::make_shared<const Wording>(std::move(phrases));
+    return {of_nodes, of_sentinels};
 }
 
 }}}  // namespace redlock::detail::settings

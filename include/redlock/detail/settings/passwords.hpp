@@ -4,6 +4,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cstdint>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -11,6 +12,7 @@
 #include <vector>
 
 #include "redlock/detail/settings/input.hpp"
+#include "redlock/detail/settings/sources.hpp"
 #include "redlock/endpoint.hpp"
 #include "redlock/options.hpp"
 
@@ -20,9 +22,15 @@ using Readings = std::vector<Credentials>;
 
 /// A password as it was found.
 struct Secret {
-    std::string source;  ///< the variable, or the flag or variable and its file
+    enum class Kind : std::uint8_t { variable, file, entry };
+
+    Kind kind;
+    std::string source;  ///< the variable or entry, and its file
     std::string bytes;
-    bool is_from_file = false;
+    std::string prefix;  ///< of the names of this login's settings: "" or "sentinel_"
+
+    /// Returns the variable that an environment file sets: `name` is "user" or "password".
+    [[nodiscard]] std::string variable(const char* name) const { return variable_of(prefix + name); }
 };
 
 /// Looks for the variable only if the text begins like an environment file: notes may follow a password.
@@ -31,18 +39,29 @@ struct Secret {
     return start.starts_with('#') || take_assignment(start) ? input.variable(name) : std::nullopt;
 }
 
+/// A program's own password has only one reading.
+[[nodiscard]] inline Readings literal_reading(const std::string& user, const Secret& secret) {
+    if (secret.bytes.size() > credential_max)
+        throw std::invalid_argument{secret.source + " has more than 16384 bytes"};
+    if (secret.bytes.find('\0') != npos) throw std::invalid_argument{secret.source + " contains a NUL byte"};
+    return secret.bytes.empty() ? Readings{} : Readings{{unwrapped(user, false), secret.bytes}};
+}
+
 /// Returns up to three readings, from the most likely to the most literal; none if there is no password.
 [[nodiscard]] inline Readings readings_of(const std::string& given_user, const Secret& secret) {
+    if (secret.kind == Secret::Kind::entry) return literal_reading(given_user, secret);
+    const bool is_from_file = secret.kind == Secret::Kind::file;
     const std::string& bytes = secret.bytes;
     const Input input{secret.source, decoded(bytes)};
-    const auto value = assigned(input, "REDLOCK_PASSWORD");
+    const auto value = assigned(input, secret.variable("password"));
     if (value && bytes.size() > file_size_max)
         throw std::invalid_argument{input.source + " is larger than 1 MiB"};
     const std::string_view line = value.value_or(first_line(input.text));
     if (line.size() > credential_max) throw input.error(line, "the password has more than 16384 bytes");
 
-    const Input user_input{"REDLOCK_USER", decoded(given_user)};
-    const auto user_value = assigned(value && given_user.empty() ? input : user_input, "REDLOCK_USER");
+    const Input user_input{secret.variable("user"), decoded(given_user)};
+    const auto user_value =
+        assigned(value && given_user.empty() ? input : user_input, secret.variable("user"));
     const std::string user = unwrapped(user_value.value_or(user_input.text), user_value.has_value());
 
     Readings readings;
@@ -55,10 +74,10 @@ struct Secret {
     };
     add(user, unwrapped(line, value.has_value()));
     add(user, line);
-    std::string_view literal = secret.is_from_file ? first_line(bytes) : std::string_view{bytes};
-    while (secret.is_from_file && literal.ends_with('\r')) literal.remove_suffix(1);
+    std::string_view literal = is_from_file ? first_line(bytes) : std::string_view{bytes};
+    while (is_from_file && literal.ends_with('\r')) literal.remove_suffix(1);
     // The first line of an environment file may be the secret of another service.
-    if (!value || literal.find("REDLOCK_PASSWORD") != npos) {
+    if (!value || literal.find(secret.variable("password")) != npos) {
         add(given_user.find_first_of(" \t\r\n") == npos ? given_user : user,
             literal);  // Redis has no such users
     }
@@ -69,15 +88,20 @@ struct Secret {
 
 /// Returns what to report if a node refuses all readings, or an empty string.
 [[nodiscard]] inline std::string likely_cause(const Secret& secret) {
-    if (!secret.is_from_file && secret.bytes.empty()) return {};
+    if (secret.kind == Secret::Kind::entry) {
+        const bool is_wrapped = unwrapped(secret.bytes, false) != secret.bytes;
+        return is_wrapped ? secret.source + " has quotes or spaces around it, and they count as part of it"
+                          : "";
+    }
+    if (secret.kind == Secret::Kind::variable && secret.bytes.empty()) return {};
     const Input input{secret.source, decoded(secret.bytes)};
     std::string_view line = first_line(input.text);
     const auto at_line = [&](const std::string& cause) {
         return std::string{input.error(line, cause).what()};
     };
-    if (const auto value = assigned(input, "REDLOCK_PASSWORD")) {
+    if (const auto value = assigned(input, secret.variable("password"))) {
         line = *value;
-        if (unwrapped(line, true).empty()) return at_line("REDLOCK_PASSWORD is empty");
+        if (unwrapped(line, true).empty()) return at_line(secret.variable("password") + " is empty");
         const bool is_for_shell = !line.starts_with('\'') && line.find_first_of("$`\\") != npos;
         return is_for_shell
                    ? at_line("the value is not expanded as a shell would; put the password in single quotes")
@@ -87,8 +111,8 @@ struct Secret {
     if (std::string_view rest = line;
         line.starts_with("# ") || (take_assignment(rest) && rest.find_first_not_of('=') != npos)) {
         return at_line(
-            "the whole line was used as the password; an environment file must be a regular file that sets "
-            "REDLOCK_PASSWORD");
+            "the whole line was used as the password; an environment file must be a regular file that sets " +
+            secret.variable("password"));
     }
     if (trimmed(input.text) != trimmed(line)) return at_line("the password must be alone on this line");
     if (unwrapped(line, false) == line) return {};

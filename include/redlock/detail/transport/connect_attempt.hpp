@@ -40,8 +40,9 @@ class ConnectAttempt {
     explicit ConnectAttempt(Route<System>& route)
         : route_{route},
           until_{now() + route.options.connect_timeout},
-          credentials_call_{route.ask_for_credentials()} {
+          credentials_call_{route.ask_for(route.credentials)} {
         if (route_.discovery) {
+            if (!route_.discovery->is_cluster()) sentinels_call_ = route_.ask_for(route_.seed_credentials());
             stage_ = Stage::preparing;
             ask_seeds();
         } else {
@@ -178,9 +179,10 @@ class ConnectAttempt {
 
     // ---- seeds -------------------------------------------------------------------------------------
 
-    /// The seeds of a cluster need the same login as its master, so they wait for Options::credentials.
+    /// Waits for the seeds' credentials first.
     void ask_seeds() {
-        if (route_.discovery->is_cluster() && !take_credentials()) return;
+        auto& call = route_.discovery->is_cluster() ? credentials_call_ : sentinels_call_;
+        if (!take_credentials(route_.seed_credentials(), call)) return;
         // If the master was too slow for the last connect, skip the seeds to give it the whole time. If their
         // last answer is stale, MasterWatch confirms it before the connection is used.
         has_skipped_seeds_ = std::exchange(route_.has_slow_master, false) && route_.discovery->reuse(until_);
@@ -231,13 +233,15 @@ class ConnectAttempt {
             if (!route_.addresses.take(error)) return;
             if (route_.addresses.left() == 0) note({Vote::unreachable, joined({"host name: ", error})});
         }
-        if (route_.addresses.left() == 0 || take_credentials()) try_next();
+        if (route_.addresses.left() == 0 || take_credentials(route_.credentials, credentials_call_))
+            try_next();
     }
 
-    /// Returns false while Options::credentials runs, or if that call has failed, which ends the attempt.
-    [[nodiscard]] bool take_credentials() {
+    /// Returns false while the call runs, or if it has failed, which ends the attempt.
+    [[nodiscard]] bool take_credentials(CredentialsSource<System>& source,
+                                        typename System::CredentialsPtr& call) {
         std::string error;
-        if (credentials_call_ && !route_.take_credentials(credentials_call_, error)) return false;
+        if (call && !Route<System>::take(source, call, error)) return false;
         if (error.empty()) return true;
         note({Vote::unreachable, error, Cause::credentials});
         fail();
@@ -429,6 +433,7 @@ class ConnectAttempt {
     Route<System>& route_;
     SteadyTime until_;
     typename System::CredentialsPtr credentials_call_;  ///< set while the attempt waits for it
+    typename System::CredentialsPtr sentinels_call_{};  ///< the same for the sentinels
     SteadyTime opened_{};
     SteadyTime reach_until_{};    ///< by then, a host must have been looked up and have sent a byte
     SteadyTime login_until_{};    ///< the end of the current address's share

@@ -32,12 +32,21 @@ struct NodeMemory final : Counted {
     std::string identified_as{};     ///< that run ID
     /// A call of Options::credentials that is in progress, or that finished too late for its connect.
     typename System::CredentialsPtr credentials_call{};
+    typename System::CredentialsPtr sentinel_credentials_call{};
+};
+
+/// Credentials, and the option that supplies new ones.
+template <class System>
+struct CredentialsSource : KnownCredentials {
+    const CredentialsFunction* function;    ///< null if the credentials are those of the URI
+    typename System::CredentialsPtr& call;  ///< in the NodeMemory
 };
 
 /// Belongs to one Connection and outlives its connect attempts.
 template <class System>
 struct Route {
     using WakeUpPtr = std::shared_ptr<typename System::WakeUp>;
+    using Source = CredentialsSource<System>;
 
     Route(System& machine, Endpoint node, const Options& settings, WakeUpPtr driver,
           std::string subscribed_channel, Ref<NodeMemory<System>> shared)
@@ -48,9 +57,13 @@ struct Route {
           channel{std::move(subscribed_channel)},
           memory{std::move(shared)},
           addresses{machine, host_port_of(endpoint), wake_up},
-          credentials{{endpoint.user(), endpoint.password()}} {
+          credentials{source_of({endpoint.user(), endpoint.password()}, options.credentials,
+                                memory->credentials_call)},
+          sentinel_credentials_{source_of({endpoint.sentinel_user(), endpoint.sentinel_password()},
+                                          options.sentinel_credentials, memory->sentinel_credentials_call)} {
         if (endpoint.seeds().empty()) return;
-        discovery = std::make_unique<Discovery<System>>(machine, endpoint, credentials, options, wake_up);
+        discovery =
+            std::make_unique<Discovery<System>>(machine, endpoint, seed_credentials(), options, wake_up);
     }
     Route(const Route&) = delete;
     Route& operator=(const Route&) = delete;
@@ -62,7 +75,7 @@ struct Route {
     const std::string channel;  ///< empty unless the connection is a subscription
     const Ref<NodeMemory<System>> memory;
     Addresses<System> addresses;
-    KnownCredentials credentials;
+    Source credentials;
     std::unique_ptr<Discovery<System>> discovery{};  ///< null unless the node has seeds
     FormerConnections former{};
     std::vector<HostPort> failed{};  ///< see note_failed(); the most recent comes last
@@ -89,38 +102,50 @@ struct Route {
         failed.push_back(server);
     }
 
-    /// Starts a call of Options::credentials, or joins the node's current one: a node has one call at a time,
-    /// however long it takes. Returns null if the option is not set.
-    [[nodiscard]] typename System::CredentialsPtr ask_for_credentials() {
-        if (!options.credentials) return nullptr;
-        auto& call = memory->credentials_call;
-        if (!call || !is_usable(call)) call = system.ask_for_credentials(options.credentials, endpoint);
+    /// The members of a cluster share the login of its master. Sentinels have their own.
+    [[nodiscard]] Source& seed_credentials() noexcept {
+        return endpoint.sentinels().empty() ? credentials : sentinel_credentials_;
+    }
+
+    /// Starts a call of the source's function, or joins the node's current one: a node has one call at a
+    /// time, however long it takes. Returns null if there is no function.
+    [[nodiscard]] typename System::CredentialsPtr ask_for(Source& source) {
+        if (source.function == nullptr) return nullptr;
+        auto& call = source.call;
+        if (!call || !is_usable(call)) call = system.ask_for_credentials(*source.function, endpoint);
         call->wake_when_done(wake_up);
         return call;
     }
 
-    /// Returns false while `call` runs. Otherwise resets it, and updates `credentials` or sets `error`.
-    [[nodiscard]] bool take_credentials(typename System::CredentialsPtr& call, std::string& error) {
+    /// Returns false while `call` runs. Otherwise resets it, and updates `source` or sets `error`.
+    [[nodiscard]] static bool take(Source& source, typename System::CredentialsPtr& call,
+                                   std::string& error) {
         const auto answer = call->outcome();
         if (!answer) return false;
         const auto finished = std::move(call);  // keeps `answer` alive
-        if (memory->credentials_call == finished) memory->credentials_call.reset();
+        if (source.call == finished) source.call.reset();
         if (answer->error.empty()) {
-            credentials.replace(answer->credentials);
+            source.replace(answer->credentials);
         } else {
-            error = joined({"credentials: ", credentials.scrubbed(answer->error)});
+            error = joined({"credentials: ", source.scrubbed(answer->error)});
         }
         return true;
     }
 
     /// Fetches new credentials for the seeds if they refuse the current ones while the master is connected.
     void refresh_credentials() {
-        if (discovery->take_is_login_refused() && !refresh_) refresh_ = ask_for_credentials();
+        if (discovery->take_is_login_refused() && !refresh_) refresh_ = ask_for(seed_credentials());
         std::string error;  // ignored: the next refusal causes another call
-        if (refresh_) static_cast<void>(take_credentials(refresh_, error));
+        if (refresh_) static_cast<void>(take(seed_credentials(), refresh_, error));
     }
 
    private:
+    [[nodiscard]] static Source source_of(Credentials in_uri, const CredentialsFunction& function,
+                                          typename System::CredentialsPtr& call) {
+        const bool uses_function = function && in_uri.password.empty();
+        return {KnownCredentials{std::move(in_uri)}, uses_function ? &function : nullptr, call};
+    }
+
     [[nodiscard]] static HostPort host_port_of(const Endpoint& node) {
         if (node.scheme() == Endpoint::Scheme::unix_socket) return {node.path()};
         return {node.host(), node.port()};
@@ -134,6 +159,7 @@ struct Route {
         return !answer || (answer->error.empty() && system.now() - answer->at <= max_age);
     }
 
+    Source sentinel_credentials_;
     typename System::CredentialsPtr refresh_{};
 };
 

@@ -169,11 +169,13 @@ class BasicTransport : public TransportBase {
                     "<redlock/tls.hpp>"})};
     }
 
-    /// Makes all copies of Options::credentials call the same object.
+    /// Makes all copies of a function for credentials call the same object.
     [[nodiscard]] static Options with_one_callable(Options options) {
-        if (!options.credentials) return options;
-        const auto shared = std::make_shared<const CredentialsFunction>(std::move(options.credentials));
-        options.credentials = [shared](const Endpoint& endpoint) { return (*shared)(endpoint); };
+        for (auto* function : {&options.credentials, &options.sentinel_credentials}) {
+            if (!*function) continue;
+            const auto shared = std::make_shared<const CredentialsFunction>(std::move(*function));
+            *function = [shared](const Endpoint& endpoint) { return (*shared)(endpoint); };
+        }
         return options;
     }
 

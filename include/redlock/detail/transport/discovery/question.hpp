@@ -28,11 +28,7 @@ class SeedQuestion {
    public:
     enum class Outcome : std::uint8_t { in_progress, answered, failed };
 
-    /// The members of a cluster share `node_login` with its master. Sentinels have a login of their own.
-    SeedQuestion(const Endpoint& node, const KnownCredentials& node_login)
-        : node_{node},
-          sentinel_login_{{node.sentinel_user(), node.sentinel_password()}},
-          login_{is_cluster() ? node_login : sentinel_login_} {}
+    SeedQuestion(const Endpoint& node, const KnownCredentials& login) : node_{node}, login_{login} {}
     SeedQuestion(const SeedQuestion&) = delete;
     SeedQuestion& operator=(const SeedQuestion&) = delete;
 
@@ -67,7 +63,7 @@ class SeedQuestion {
         has_answers_ = true;
         const bool is_error = reply.type == REDIS_REPLY_ERROR;
         if (std::exchange(is_auth_due_, false)) {
-            is_login_refused_ = is_login_refused_ || (is_error && is_cluster());
+            is_login_refused_ = is_login_refused_ || is_error;
             return is_error ? fail_with(reply) : Outcome::in_progress;
         }
         --questions_due_;
@@ -104,7 +100,7 @@ class SeedQuestion {
     }
     [[nodiscard]] const Master& master() const noexcept { return master_; }
     [[nodiscard]] Fault fault() const noexcept { return fault_.view(); }
-    /// Returns true if a member of the cluster has refused the node's login since the last call.
+    /// Returns true if a seed has refused the login since the last call.
     [[nodiscard]] bool take_is_login_refused() noexcept { return std::exchange(is_login_refused_, false); }
 
    private:
@@ -197,7 +193,6 @@ class SeedQuestion {
     }
 
     const Endpoint& node_;
-    const KnownCredentials sentinel_login_;
     const KnownCredentials& login_;
     std::size_t questions_due_ = 0;
     bool is_auth_due_ = false;

@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+// Options::watch_idle: an idle client notices a restart, and sends little for that.
+#include "redlock/detail/client/idle_watch.hpp"
+
+#include <gtest/gtest.h>
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "integration/fixture.hpp"
+#include "support/warnings.hpp"
+
+namespace redlock::test {
+namespace {
+
+struct IdleClient : testing::Test {
+    IdleClient() {
+        options.restart_quarantine = 400ms;
+        options.watch_interval = 10ms;
+        options.watch_idle = true;
+    }
+
+    // The server's first quarantine may still last.
+    static void use(Redlock& locks) {
+        ASSERT_TRUE(locks.lock("first", {.ttl = 400ms, .wait = patience}).value().unlock());
+    }
+
+    // Waits for a time that `looks` looks of another client measure.
+    void let_pass(std::uint64_t looks) const {
+        RedisServer other;
+        Redlock watching{other.uri(), options};
+        static_cast<void>(watching.nodes());
+        const std::uint64_t before = other.command_stat("time");
+        ASSERT_TRUE(eventually(patience, [&] { return other.command_stat("time") >= before + looks; }));
+    }
+
+    RedisServer server{{.tcp = true}};
+    Options options = patient();
+};
+
+TEST_F(IdleClient, looks_once_in_a_quarter_of_the_quarantine) {
+    options.restart_quarantine = 30s;
+    options.watch_interval = 1s;
+    EXPECT_EQ(detail::idle_interval(options), 7500ms);
+    options.watch_interval = 20s;
+    EXPECT_EQ(detail::idle_interval(options), 20s);
+    options.watch_interval = 0s;
+    EXPECT_EQ(detail::idle_interval(options), std::nullopt);
+}
+
+TEST_F(IdleClient, has_served_the_quarantine_when_its_next_call_comes) {
+    Redlock locks{server.uri(), options};
+    use(locks);
+    server.restart();
+    ASSERT_TRUE(eventually(patience, [&] { return server.command_stat("time") >= 8; }));
+    EXPECT_TRUE(got(locks.try_lock("next", 400ms)));
+}
+
+TEST_F(IdleClient, logs_the_outage_and_its_end) {
+    const Warnings warnings;
+    Redlock locks{server.uri(), warnings.added_to(options)};
+    use(locks);
+    server.kill();
+    ASSERT_TRUE(eventually(patience, [&] { return !warnings.so_far("is down").empty(); }));
+    const auto before = warnings.so_far("its quarantine is over").size();
+    server.restart();
+    EXPECT_TRUE(
+        eventually(patience, [&] { return warnings.so_far("its quarantine is over").size() > before; }));
+}
+
+TEST_F(IdleClient, sends_one_request_for_each_look) {
+    Redlock locks{server.uri(), options};
+    use(locks);
+    const auto began = std::chrono::steady_clock::now();
+    server.query({"CONFIG", "RESETSTAT"});
+    ASSERT_TRUE(eventually(patience, [&] { return server.command_stat("time") >= 4; }));
+    const auto looks = static_cast<std::int64_t>(server.command_stat("time"));
+    EXPECT_LE(looks, 2 + (std::chrono::steady_clock::now() - began) / 100ms);
+    for (const char* command : {"eval", "evalsha", "get", "ping", "role"})
+        EXPECT_EQ(server.command_stat(command), 0U) << command;
+    EXPECT_EQ(server.info("stats", "total_connections_received"), "0");
+}
+
+TEST_F(IdleClient, sends_nothing_before_its_first_call_or_without_the_option_or_a_quarantine) {
+    Options without_option = options;
+    without_option.watch_idle = false;
+    Options without_quarantine = options;
+    without_quarantine.restart_quarantine.reset();
+    Options with_thread = options;
+    with_thread.io_thread = true;
+    Redlock off{server.uri(), without_option};
+    Redlock durable{server.uri(), without_quarantine};
+    const Redlock unused{server.uri(), with_thread};
+    use(off);
+    use(durable);
+    server.query({"CONFIG", "RESETSTAT"});
+    let_pass(3);
+    EXPECT_EQ(server.command_stat("time"), 0U);
+    EXPECT_EQ(server.info("stats", "total_connections_received"), "0");
+}
+
+TEST_F(IdleClient, closes_while_a_look_waits_for_a_node_that_hangs) {
+    options.node_timeout = 100ms;
+    options.quorum_timeout = 1min;
+    const Warnings warnings;
+    std::optional<Redlock> locks{std::in_place, server.uri(), warnings.added_to(options)};
+    static_cast<void>(locks->nodes());
+    server.pause();
+    let_pass(2);
+    const auto began = std::chrono::steady_clock::now();
+    locks.reset();
+    EXPECT_LT(std::chrono::steady_clock::now() - began, 20s);
+}
+
+}  // namespace
+}  // namespace redlock::test
