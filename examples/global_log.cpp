@@ -28,7 +28,7 @@ const auto to_spdlog = [logger = spdlog::default_logger()](redlock::Level level,
 redlock::Redlock locks = [] {
     auto settings = redlock::Settings::from_environment();
     settings.options.observer = redlock::log_to(to_spdlog);
-    return redlock::Redlock{settings.nodes, settings.options};
+    return redlock::Redlock{settings};
 }();
 // [global end]
 

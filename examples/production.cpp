@@ -26,9 +26,8 @@ std::stop_token stop_on_signals() {  // call it before any thread starts
 
 int main() try {
     using namespace std::chrono_literals;
-    const auto settings = redlock::Settings::from_environment();
     const auto stop = stop_on_signals();
-    redlock::Redlock locks{settings.nodes, settings.options};  // share it among threads
+    redlock::Redlock locks{redlock::Settings::from_environment()};  // share it among threads
 
     using redlock::forever;
     const redlock::LockOptions how{

@@ -100,7 +100,7 @@ redlock::Result<long long> settle_batch(const redlock::Endpoint& store, std::uin
 
 int serve(const redlock::Settings& settings, const redlock::Endpoint& store,
           const std::stop_token& stop) try {
-    redlock::Redlock locks{settings.nodes, settings.options};
+    redlock::Redlock locks{settings};
 
     // The lock is released when this function returns, so a standby takes over at once.
     const auto lock = locks.lock("orders/42", {.ttl = 10s,  // how soon it takes over after a crash

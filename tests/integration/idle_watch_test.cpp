@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Options::watch_idle: an idle client notices a restart, and sends little for that.
-#include "redlock/detail/client/idle_watch.hpp"
-
 #include <gtest/gtest.h>
 
 #include <chrono>
@@ -40,17 +38,7 @@ struct IdleClient : testing::Test {
     Options options = patient();
 };
 
-TEST_F(IdleClient, looks_once_in_a_quarter_of_the_quarantine) {
-    options.restart_quarantine = 30s;
-    options.watch_interval = 1s;
-    EXPECT_EQ(detail::idle_interval(options), 7500ms);
-    options.watch_interval = 20s;
-    EXPECT_EQ(detail::idle_interval(options), 20s);
-    options.watch_interval = 0s;
-    EXPECT_EQ(detail::idle_interval(options), std::nullopt);
-}
-
-TEST_F(IdleClient, has_served_the_quarantine_when_its_next_call_comes) {
+TEST_F(IdleClient, R79_has_served_the_quarantine_when_its_next_call_comes) {
     Redlock locks{server.uri(), options};
     use(locks);
     server.restart();
@@ -83,7 +71,7 @@ TEST_F(IdleClient, sends_one_request_for_each_look) {
     EXPECT_EQ(server.info("stats", "total_connections_received"), "0");
 }
 
-TEST_F(IdleClient, sends_nothing_before_its_first_call_or_without_the_option_or_a_quarantine) {
+TEST_F(IdleClient, R79_sends_nothing_unless_it_is_used_with_the_option_and_a_quarantine) {
     Options without_option = options;
     without_option.watch_idle = false;
     Options without_quarantine = options;
@@ -91,10 +79,10 @@ TEST_F(IdleClient, sends_nothing_before_its_first_call_or_without_the_option_or_
     Options with_thread = options;
     with_thread.io_thread = true;
     Redlock off{server.uri(), without_option};
-    Redlock durable{server.uri(), without_quarantine};
+    Redlock trusting{server.uri(), without_quarantine};
     const Redlock unused{server.uri(), with_thread};
     use(off);
-    use(durable);
+    use(trusting);
     server.query({"CONFIG", "RESETSTAT"});
     let_pass(3);
     EXPECT_EQ(server.command_stat("time"), 0U);

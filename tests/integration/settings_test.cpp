@@ -93,11 +93,11 @@ TEST_F(GivenSettings, take_an_address_as_people_type_it) {
 TEST_F(GivenSettings, take_a_password_literally) {
     RedisServer server{{.tcp = true}};
     const std::string port = std::to_string(server.port());
-    for (const char* password :
+    for (const char* typed :
          {"p@ss/w#rd%41?", " two words ", "\"quoted\"", "REDLOCK_PASSWORD=x", "line\n", " "}) {
-        server.query({"CONFIG", "SET", "requirepass", password});
-        Redlock locks{Settings::from({{"host", "127.0.0.1"}, {"port", port}, {"password", password}})};
-        EXPECT_TRUE(got(locks.lock("name", {.wait = patience}))) << password;
+        server.query({"CONFIG", "SET", "requirepass", typed});
+        Redlock locks{Settings::from({{"host", "127.0.0.1"}, {"port", port}, {"password", typed}})};
+        EXPECT_TRUE(got(locks.lock("name", {.wait = patience}))) << typed;
     }
 }
 
@@ -257,7 +257,7 @@ TEST(SentinelPassword, follows_its_file_without_a_new_client) {
                                   {"sentinel_password_file", files.file("password")},
                                   {"quarantine", "0"}})};
     ASSERT_TRUE(eventually(patience, [&] {
-        return !locks.try_lock("name", 10s) && !log.lines("the setting sentinel_password_file").empty();
+        return !got(locks.try_lock("name", 10s)) && !log.lines("the setting sentinel_password_file").empty();
     }));
     std::ofstream{files.file("password")} << "second\n";
     EXPECT_TRUE(got(locks.lock("name", {.wait = patience})));

@@ -117,7 +117,7 @@ TEST_F(RecommendedLog, counts_each_call_of_a_real_quarantine_while_log_to_writes
     {
         Redlock locks{settings};
         for (int call = 0; call < 2000; ++call)
-            ASSERT_FALSE(locks.try_lock("orders/" + std::to_string(call), 10s));
+            ASSERT_FALSE(got(locks.try_lock("orders/" + std::to_string(call), 10s)));
     }
     EXPECT_EQ(*errors, 2000);
     int counted = 1;

@@ -22,17 +22,17 @@ _redlock() {
         esac
     done
     case $previous in
-    --nodes-file | --password-file | --ca | --cert | --key | --metrics-file)
+    --nodes-file | --password-file | --sentinel-password-file | --ca | --cert | --key | --metrics-file)
         mapfile -t COMPREPLY < <(compgen -f -- "$current")
         return
         ;;
-    --nodes | --user | --node-timeout | --quarantine | --server-name | --ttl | -w | --wait | -E | --kill-after | --interval | --count | \
+    --nodes | --user | --sentinel-user | --node-timeout | --quarantine | --server-name | --ttl | -w | --wait | -E | --kill-after | --interval | --count | \
         --connect-timeout | --fence-ttl | --fence-suffix | --queue-suffix | --meta-prefix | --shards | --hold | --max-time | --stop-time | --permits | --also | --timeout | --conflict-exit-code | -c | --command)
         return
         ;;
     esac
     options='--nodes --nodes-file --user --password-file --node-timeout --quarantine --ca --cert --key --server-name --verbose --help'
-    options+=' --connect-timeout --fence-ttl --fence-suffix --queue-suffix --meta-prefix'
+    options+=' --connect-timeout --fence-ttl --fence-suffix --queue-suffix --meta-prefix --sentinel-user --sentinel-password-file'
     case $subcommand in
     run)
         # The lock's name is followed by a command and its arguments.
