@@ -164,6 +164,22 @@ TEST(WaitingLooks, R8_follows_the_retry_policy_once_the_holder_changes_without_a
     EXPECT_TRUE(got_it(next));
 }
 
+// The manual advises this while old code polls for a busy lock, which is free only for moments.
+TEST(WaitingLooks, a_short_retry_cap_finds_a_short_gap_between_holders_that_poll) {
+    Options options = calling();
+    options.retry = {.base = 2ms, .cap = 2ms};
+    Uncalled nodes{options};
+    nodes.world.jitter = 255;
+    nodes.hold("another", 1h);
+    const auto waiter = nodes.client.start_lock("name", {.wait = forever});
+    nodes.client.pass(50ms);
+    nodes.hold("a third", 1h);
+    nodes.client.pass(700ms);
+    nodes.give_up();
+    EXPECT_LE(nodes.until_done(waiter, 5s), 5ms);
+    EXPECT_TRUE(got_it(waiter));
+}
+
 TEST(WaitingLooks, R8_backs_off_while_the_holder_stays_the_same) {
     Uncalled nodes;
     nodes.hold("another", 1h);

@@ -1,0 +1,62 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: Apache-2.0
+# What the manual says about a single cluster without replicas: backups, and old code that locks with SET NX.
+set -euo pipefail
+
+# shellcheck source=tests/command/parts.sh
+source "$(dirname -- "${BASH_SOURCE[0]}")/parts.sh"
+cd "$directory"
+
+# The cluster's bus has the server's port plus 10,000.
+port=$(python3 -c '
+import contextlib, random, socket
+while True:
+    port = random.randrange(12000, 22000)
+    with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)), socket.create_server(("127.0.0.1", port + 10000)):
+        break
+print(port)')
+export REDLOCK_NODES=redis+cluster://127.0.0.1:$port/locks REDLOCK_QUARANTINE=2s
+
+shows() { grep -qE -e "$1" <<<"$(query master "${@:2}")"; }
+runs_at_once() { expect 0 '' run --nonblock --ttl 1s '{locks}report' true; }
+runs_after_a_quarantine() {
+    expect 125 quarantined run --nonblock --ttl 1s '{locks}report' true
+    expect 0 '' run --wait 20s --ttl 1s '{locks}report' true
+    # A new process reads the mark's age in whole seconds, so its quarantine can end a little later.
+    await 'the quarantine does not end' "$redlock" run --nonblock --ttl 1s '{locks}report' true
+}
+
+old_code_is_excluded_only_after_it_has_taken_the_tag() {
+    shows OK set lock:42 old nx px 60000
+    expect 125 "write '\{locks\}lock:42'" run --nonblock --ttl 1s lock:42 true
+    expect 0 '' run --nonblock --ttl 1s '{locks}lock:42' true
+
+    shows OK set '{locks}lock:42' old nx px 60000
+    expect 1 '' run --nonblock --ttl 1s '{locks}lock:42' true
+    shows 1 del '{locks}lock:42'
+    expect 0 '^\(nil\)$' run --nonblock --ttl 1s '{locks}lock:42' -- \
+        redis-cli --no-raw -s master.sock set '{locks}lock:42' old nx px 60000
+}
+
+bgsave_starts_no_quarantine() {
+    query master bgsave
+    await 'the snapshot is not written' test -s dump.rdb
+    runs_at_once
+}
+
+a_copy_over_the_network_starts_a_quarantine_and_so_does_the_end_of_its_backlog() {
+    query master --rdb backup.rdb
+    runs_after_a_quarantine
+    query master config set repl-backlog-ttl 1
+    await 'the backlog does not end' shows repl_backlog_active:0 info replication
+    runs_after_a_quarantine
+}
+
+server_options=(--bind 127.0.0.1 --port "$port" --cluster-enabled yes --cluster-announce-ip 127.0.0.1 --repl-diskless-sync no)
+start_servers master
+query master cluster addslots {0..16383}
+await 'the cluster does not start' shows cluster_state:ok cluster info
+runs_after_a_quarantine
+
+run_cases old_code_is_excluded_only_after_it_has_taken_the_tag bgsave_starts_no_quarantine \
+    a_copy_over_the_network_starts_a_quarantine_and_so_does_the_end_of_its_backlog
