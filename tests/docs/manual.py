@@ -7,6 +7,7 @@
 - No page names a commit, a seed, a rule or a test.
 - Only the pages for the API, the options and upgrading say since when something exists.
 - The reference has every option, finding and event of the headers, and the page on monitoring has every alert.
+- A page, or a section of the README, that names a setting's variable says that the plain constructor reads none.
 - Every page that the code names by its path exists.
 """
 
@@ -23,6 +24,8 @@ CONTRIBUTING_LINES_MAX = 60
 INDEX = "docs/README.md"
 WITH_HISTORY = {f"docs/reference/{name}.md" for name in ("api", "options", "upgrading")}
 ALERTS, ALERTS_PAGE = "examples/metrics/rules.yml", "docs/operate/monitoring.md"
+VARIABLES_PAGE = "docs/reference/command.md"
+READS_NO_VARIABLE = re.compile(r"constructor[^.]*\sreads\s+(no\s+variable|none)")
 
 DEVELOPERS_ONLY = re.compile(r"\b(?=\d*[a-f])(?=[a-f]*\d)[0-9a-f]{7}\b|--seed \d|\bR\d+\b|\b[A-Z]\w+\.\w+(?:_\w+){3,}")
 
@@ -98,6 +101,18 @@ def missing_alerts(texts):
     yield from (f"{ALERTS_PAGE} and {ALERTS} disagree on {name}" for name in sorted({*alerts} ^ {*rows}))
 
 
+def unexplained_variables(texts):
+    table = texts[VARIABLES_PAGE].partition("\n## Variables\n")[2].partition("\n## ")[0]
+    variables = set(re.findall(r"REDLOCK_\w+", table))
+    if not variables:
+        yield f"{VARIABLES_PAGE} lists no variables"
+    sections = [("README.md", section) for section in texts["README.md"].split("\n## ")]
+    for path, text in [*sections, *pages_of(texts).items()]:
+        named = variables.intersection(re.findall(r"REDLOCK_\w+", text))
+        if named and not READS_NO_VARIABLE.search(text):
+            yield f"{path} names {min(named)}, but does not say there that the plain constructor reads no variable"
+
+
 def missing_pages(texts):
     for path, text in texts.items():
         if not path.endswith(".md") and not path.startswith(("tests/compat/release_", "tests/docs/manual_test")):
@@ -106,7 +121,8 @@ def missing_pages(texts):
 
 
 def problems_of(texts):
-    return [*wrong_pages(texts), *missing_names(texts), *missing_alerts(texts), *missing_pages(texts)]
+    return [*wrong_pages(texts), *missing_names(texts), *missing_alerts(texts), *unexplained_variables(texts),
+            *missing_pages(texts)]
 
 
 if __name__ == "__main__":
