@@ -5,6 +5,7 @@
 import argparse
 import concurrent.futures
 import datetime
+import functools
 import json
 import os
 import pathlib
@@ -18,11 +19,12 @@ from collections.abc import Callable, Iterator
 
 import holders
 import markdown_tables
+import one_server
 import picture
 import speed
 from results import Row
 from servers import REDIS_SERVER
-from ways import HOLDERS, NEW_NAMES, ONE_NAME, PARTS, all_ways
+from ways import HOLDERS, NEW_NAMES, ONE_NAME, ONE_SERVER, PARTS, all_ways
 
 
 def in_turns(rows: list[Row], repetitions: int) -> Iterator[Row]:
@@ -46,6 +48,9 @@ def measure(rows: list[Row], parts: list[str], repetitions: int, setting: speed.
     for part, scenario in ((NEW_NAMES, speed.new_names), (ONE_NAME, speed.one_name)):
         for row in in_turns(rows_of(part), repetitions):
             attempt(part, scenario, row)
+    for load in one_server.LOADS:  # the rates of a share are measured within seconds of each other
+        for row in in_turns(rows_of(ONE_SERVER), repetitions):
+            attempt(ONE_SERVER, functools.partial(one_server.measure, load), row)
     for row in rows_of(HOLDERS):
         if row.way.frees_at_once:
             attempt(HOLDERS, holders.measure, row)

@@ -14,11 +14,12 @@ import unittest
 import compare
 import holders
 import markdown_tables
+import one_server
 import servers
 import speed
 import workers
 from results import Row, Sample
-from ways import HERE, OURS, RELEASE, Way, all_ways
+from ways import BY_HAND, HERE, ONE_SERVER, OURS, RELEASE, Way, all_ways
 from workers import Cycle, Report
 
 
@@ -77,7 +78,7 @@ class Defects(unittest.TestCase):
         self.assertEqual(list(row(all_up=[500], one_hung=[0], overlaps=[0]).defects()), [])
 
     def test_a_way_must_lock_if_all_servers_are_up(self) -> None:
-        for broken in (row(near_ms=[]), row(far_ms=[]), row(all_up=[0]), row(rate_64=[0])):
+        for broken in (row(near_ms=[]), row(far_ms=[]), row(all_up=[0]), row(rate_64=[0]), row(far_rate_8=[0])):
             self.assertRegex("".join(broken.defects()), "no lock was taken")
 
     def test_only_a_peer_may_time_out_under_contention(self) -> None:
@@ -125,9 +126,46 @@ class Measuring(unittest.TestCase):
         self.assertEqual("".join(each.way.name for each in compare.in_turns([row("a"), row("b")], 3)), "abbaab")
 
 
+class OneServer(unittest.TestCase):
+    @staticmethod
+    def way(name: str, *command: str) -> Way:
+        return Way(name, "C++", "plain", servers.Redis(1), command, (ONE_SERVER,))
+
+    def lines(self, *rates: tuple[str, list[float]]) -> list[str]:
+        rows = [Row(self.way(name), "1.0", {"far_rate_8": [Sample(value) for value in values]})
+                for name, values in rates]
+        return markdown_tables.one_server([row(rate_1=[1]), *rows]).split("\n")[2:]
+
+    def measured(self, deletions: int) -> Row:
+        """The client says that it has finished two locks."""
+        release = ("import socket, sys; server = socket.create_connection(sys.argv[2][8:].split(':')); "
+                   f"server.sendall(b'DEL a\\r\\n' * {deletions} + b'QUIT\\r\\n'); server.makefile().read(); "
+                   "import time; print('done 2 0', time.monotonic_ns())")
+        client = Row(self.way(OURS, *worker(release)))
+        one_server.measure(one_server.Load(is_far=False, threads=8), client, speed.Setting(HERE, HERE, 0))
+        return client
+
+    def test_a_rate_is_a_share_of_the_hand_written_one_in_the_same_turn(self) -> None:
+        self.assertEqual(self.lines((BY_HAND, [100, 400, 200]), (OURS, [90, 200, 300])),
+                         [f"| {BY_HAND} 1.0 | plain | locks/s | – | – | – | – | 200 (100–400) | – |",
+                          f"| {OURS} | plain | share | – | – | – | – | 0.90 (0.50–1.5) | – |"])
+
+    def test_a_missing_turn_leaves_no_share(self) -> None:
+        for by_hand, ours in (([1.0], [9.0, 9]), ([1, 1], [9]), ([1, 0], [9, 9])):
+            self.assertNotIn("9", self.lines((BY_HAND, by_hand), (OURS, ours))[1])
+
+    def test_without_the_hand_written_lock_the_table_has_rates(self) -> None:
+        self.assertIn("| locks/s | – | – | – | – | 90 | – |", self.lines((OURS, [90]))[0])
+
+    def test_a_lock_counts_only_if_the_server_has_released_it(self) -> None:
+        self.assertGreater(self.measured(deletions=2).values("near_rate_8")[0], 0)
+        self.assertRaisesRegex(RuntimeError, "only 1 were released", self.measured, deletions=1)
+
+
 class Setup(unittest.TestCase):
     def test_each_peer_runs_with_both_settings(self) -> None:
-        peers = [way for way in all_ways(HERE, HERE, "") if way.name not in (OURS, RELEASE)]
+        peers = [way for way in all_ways(HERE, HERE, "")
+                 if way.name not in (OURS, RELEASE) and ONE_SERVER not in way.parts]
         self.assertEqual([(way.settings, way.command[-1]) for way in peers],
                          [("defaults", "defaults"), ("tuned", "tuned")] * 9)
 

@@ -5,8 +5,9 @@ import math
 import statistics
 from collections.abc import Iterator
 
+from one_server import LOADS
 from results import Row
-from ways import OURS, RELEASE
+from ways import BY_HAND, ONE_SERVER, OURS, RELEASE
 
 TABLES = {
     "New names": {"rate_1": "1 caller, locks/s", "client_us_1": "client, µs", "node_us_1": "node, µs",
@@ -76,9 +77,33 @@ def targets(rows: list[Row]) -> str:
     return layout(["our defaults with 64 callers, against", "ratio", "target", "verdict"], lines, 1)
 
 
+def as_shares(row: Row, whole: Row) -> Row:
+    """Divides the rates by those of `whole`, turn by turn. Leaves out a figure if either row lacks a turn."""
+    shares = Row(row.way, row.version)
+    for figure, samples in row.samples.items():
+        rates = whole.values(figure)
+        if len(rates) == len(samples) == len(whole.samples.get(figure, [])) and all(rates):
+            for sample, rate in zip(samples, rates):
+                shares.add(figure, sample._replace(value=sample.value and sample.value / rate))
+    return shares
+
+
+def one_server(rows: list[Row]) -> str:
+    """The hand-written lock has locks per second, and the others a share of that. Without it, all have rates."""
+    rows = [row for row in rows if ONE_SERVER in row.way.parts and row.samples]
+    by_hand = next((row for row in rows if row.way.name == BY_HAND), None)
+    lines = []
+    for row in rows:
+        shown, unit = (as_shares(row, by_hand), "share") if by_hand and row is not by_hand else (row, "locks/s")
+        lines.append([row.name(), row.way.settings, unit, *(cell(shown, load.figure()) for load in LOADS)])
+    return layout(["way", "settings", "unit", *(load.title() for load in LOADS)], lines, 3) if lines else ""
+
+
 def sections(rows: list[Row]) -> Iterator[str]:
     for title, columns in TABLES.items():
         if text := table(rows, columns):
             yield f"## {title}\n\n{text}"
             if "rate_64" in columns:
                 yield targets(rows)
+    if text := one_server(rows):
+        yield f"## One server\n\n{text}"

@@ -55,8 +55,7 @@ class Client {
     static void unlock(Mutex& held) { held->unlock(); }
 
     void cycle_together(int callers, redlock::bench::Order& order) {
-        std::vector<std::jthread> threads;
-        for (int i = 0; i < callers; ++i) threads.emplace_back([&] { redlock::bench::cycle(*this, order); });
+        redlock::bench::cycle_on_threads(*this, callers, order);
     }
 
    private:

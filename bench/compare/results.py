@@ -6,7 +6,7 @@ import statistics
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from ways import OURS, RELEASE, Way
+from ways import ONE_SERVER, OURS, RELEASE, Way
 
 
 class Sample(NamedTuple):
@@ -36,15 +36,17 @@ class Row:
     def name(self) -> str:
         name = self.way.name if self.way.name in (OURS, RELEASE) else f"{self.way.name} {self.version}".strip()
         count = self.way.servers.count
-        return name if count == 5 else f"{name}, {count} server{'s' if count > 1 else ''}"
+        is_usual = count == 5 or ONE_SERVER in self.way.parts
+        return name if is_usual else f"{name}, {count} server{'s' if count > 1 else ''}"
 
     def label(self) -> str:
         return f"{self.name()} ({self.way.settings})"
 
     def defects(self) -> Iterator[str]:
         yield from self.errors
-        for figure in ("near_ms", "far_ms", "all_up", "rate_1", "rate_64"):
-            if figure not in self.samples or any(self.values(figure)):
+        for figure in self.samples:
+            must_lock = figure in ("near_ms", "far_ms", "all_up") or "rate_" in figure
+            if not must_lock or any(self.values(figure)):
                 continue
             # Some peers block each other, and that is a result.
             if figure != "all_up" or self.way.name == OURS or not all(each.timed_out for each in self.samples[figure]):

@@ -7,6 +7,7 @@ import http.client
 import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 import socket
@@ -14,7 +15,7 @@ import subprocess
 import tempfile
 from collections.abc import Iterator
 
-from workers import eventually
+from workers import PATIENCE_S, eventually
 
 HOST = "127.0.0.1"
 REDIS_SERVER = os.environ.get("REDIS_SERVER") or shutil.which("redis-server") or "valkey-server"
@@ -27,6 +28,14 @@ def free_ports(count: int) -> list[int]:
         probes = [stack.enter_context(socket.create_server((HOST, 0))) for _ in range(count)]
         ports = [probe.getsockname()[1] for probe in probes]
     return ports
+
+
+def deletions(port: int) -> int:
+    """Returns how often a Redis server has run DEL, also inside scripts."""
+    with socket.create_connection((HOST, port), timeout=PATIENCE_S) as connection:
+        connection.sendall(b"INFO commandstats\r\nQUIT\r\n")
+        found = re.search(rb"cmdstat_del:calls=(\d+)", connection.makefile("rb").read())
+    return int(found[1]) if found else 0
 
 
 class Servers:

@@ -37,6 +37,10 @@ def sample_of(value: float | None, reports: list[Report]) -> Sample:
     return Sample(value, any(each.ended_ns is None for each in reports), any(each.failures for each in reports))
 
 
+def rate_of(report: Report, began_ns: int) -> Sample:
+    return sample_of(report.locks * 1e9 / (report.ended_ns - began_ns) if report.ended_ns else None, [report])
+
+
 def latency_ms(report: Report) -> Sample:
     times = [cycle.got - cycle.asked + cycle.freed - cycle.given for cycle in report.cycles]
     return sample_of(statistics.median(times) / 1e6 if times else None, [report])
@@ -67,8 +71,7 @@ def new_names(row: Row, setting: Setting) -> None:
             began_ns = time.monotonic_ns()
             report, = run(workers, "new", setting.seconds)
             client_ns, *nodes_ns = (processor_ns(pid) - used for pid, used in before.items())
-        rate = report.locks * 1e9 / (report.ended_ns - began_ns) if report.ended_ns else None
-        row.add(f"rate_{callers}", sample_of(rate, [report]))
+        row.add(f"rate_{callers}", rate_of(report, began_ns))
         if report.locks:
             row.add(f"client_us_{callers}", Sample(client_ns / 1e3 / report.locks))
             row.add(f"node_us_{callers}", Sample(statistics.mean(nodes_ns) / 1e3 / report.locks))

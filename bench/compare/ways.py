@@ -14,7 +14,8 @@ import servers
 HERE = pathlib.Path(__file__).resolve().parent
 OURS = "this library"
 RELEASE = "release 0.4"
-NEW_NAMES, ONE_NAME, HOLDERS = PARTS = ("new-names", "one-name", "holders")
+BY_HAND = "`SET NX PX` over hiredis"
+NEW_NAMES, ONE_NAME, HOLDERS, ONE_SERVER = PARTS = ("new-names", "one-name", "holders", "one-server")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -24,7 +25,7 @@ class Way:
     settings: str
     servers: servers.Servers
     command: tuple[str, ...]
-    parts: tuple[str, ...] = PARTS
+    parts: tuple[str, ...] = (NEW_NAMES, ONE_NAME, HOLDERS)
     needs: tuple[str, ...] = ()  # files, programs, or "python:" and a module
     frees_at_once: bool = False  # if its holder is killed
 
@@ -65,3 +66,10 @@ def all_ways(build: pathlib.Path, packages: pathlib.Path, wills: str) -> Iterato
             yield Way(name, "Python", settings, kind(count, settings == "tuned"),
                       (sys.executable, str(HERE / "clients.py"), name.lower(), settings), no_new_names, needs,
                       frees_at_once=kind is servers.Postgres)
+    for name, settings, client, argument in ((BY_HAND, "a connection per thread", "by_hand", "tuned"),
+                                             (OURS, "the scope ends", "production", "scope"),
+                                             (OURS, "`unlock()`", "production", "unlock"),
+                                             ("redis-plus-plus", "`RedMutex`, tuned", "redis_plus_plus", "tuned")):
+        program = str(build / f"redlock_compare_{client}")
+        yield Way(name, "C++", settings, servers.Redis(1), (program, argument), (ONE_SERVER,),
+                  needs=(program,) if name == "redis-plus-plus" else ())

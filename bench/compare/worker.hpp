@@ -65,6 +65,14 @@ void cycle(Client& client, Order& order) {
     }
 }
 
+/// Runs a blocking caller on each of `callers` threads.
+template <class Client>
+void cycle_on_threads(Client& client, int callers, Order& order) {
+    std::vector<std::jthread> threads;
+    for (int i = 0; i < callers; ++i) threads.emplace_back([&] { cycle(client, order); });
+}
+
+/// A client whose `unlock` does not wait for the server needs a `finish` that does.
 template <class Client>
 void run_worker(Client& client, const std::string& version, int callers) {
     std::vector<decltype(client.lock(""))> kept;
@@ -80,6 +88,7 @@ void run_worker(Client& client, const std::string& version, int callers) {
             cycle(client, order);
         else
             client.cycle_together(callers, order);
+        if constexpr (requires { client.finish(order); }) client.finish(order);
         std::cout << "done " << order.begun - order.failed << ' ' << order.failed << ' ' << now_ns()
                   << std::endl;
     }
