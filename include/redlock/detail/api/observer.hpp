@@ -32,11 +32,11 @@ class LogObserver : public Observer {
     LogObserver(Log log, Level least) : log_{std::move(log)}, least_{least} {}
 
     void on_attempt(const AttemptEvent& event) override {
+        if (least_ > Level::debug) return;
         if (!event.failure) {
             return write(Level::debug, {"an attempt for ", in_quotes(event.resources), " was granted in ",
                                         in_ms(event.took)});
         }
-        if (least_ > Level::debug) return;
         const Failure failure{*event.failure, in_quotes(event.resources), event.nodes};
         write(Level::debug, {"an attempt failed in ", in_ms(event.took), ": ", failure.message()});
     }
@@ -52,6 +52,7 @@ class LogObserver : public Observer {
         write(Level::debug, {"notified of a release of ", in_quotes(event.resources)});
     }
     void on_acquired(const AcquiredEvent& event) override {
+        if (least_ > Level::debug) return;
         using Way = AcquiredEvent::Way;
         const std::string_view how = event.way == Way::granted   ? "acquired "
                                      : event.way == Way::adopted ? "adopted "
@@ -99,6 +100,7 @@ class LogObserver : public Observer {
                "; fix: ", remedy});
     }
     void on_released(const ReleasedEvent& event) override {
+        if (!event.failure && least_ > Level::debug) return;
         using Way = ReleasedEvent::Way;
         const std::string_view how = event.way == Way::unlocked    ? "unlocked "
                                      : event.way == Way::passed_on ? "passed on "
