@@ -138,9 +138,9 @@ class OneServer(unittest.TestCase):
 
     def measured(self, deletions: int) -> Row:
         """The client says that it has finished two locks."""
-        release = ("import socket, sys; server = socket.create_connection(sys.argv[2][8:].split(':')); "
+        release = ("import socket, sys, time; server = socket.create_connection(sys.argv[2][8:].split(':')); "
                    f"server.sendall(b'DEL a\\r\\n' * {deletions} + b'QUIT\\r\\n'); server.makefile().read(); "
-                   "import time; print('done 2 0', time.monotonic_ns())")
+                   "print('done 2 0', time.monotonic_ns())")
         client = Row(self.way(OURS, *worker(release)))
         one_server.measure(one_server.Load(is_far=False, threads=8), client, speed.Setting(HERE, HERE, 0))
         return client
@@ -151,7 +151,7 @@ class OneServer(unittest.TestCase):
                           f"| {OURS} | plain | share | – | – | – | – | 0.90 (0.50–1.5) | – |"])
 
     def test_a_missing_turn_leaves_no_share(self) -> None:
-        for by_hand, ours in (([1.0], [9.0, 9]), ([1, 1], [9]), ([1, 0], [9, 9])):
+        for by_hand, ours in (([1.0], [9.0, 9.0]), ([1.0, 1.0], [9.0]), ([1.0, 0.0], [9.0, 9.0])):
             self.assertNotIn("9", self.lines((BY_HAND, by_hand), (OURS, ours))[1])
 
     def test_without_the_hand_written_lock_the_table_has_rates(self) -> None:
