@@ -22,6 +22,14 @@
 namespace redlock::test {
 namespace {
 
+// Returns the remedy for the first error, or an empty string.
+std::string first_remedy(const CheckReport& report) {
+    for (const Finding& finding : report.findings) {
+        if (finding.severity == Severity::error) return finding.remedy;
+    }
+    return {};
+}
+
 struct GivenSettings : testing::Test {
     [[nodiscard]] static std::string node_of(const Settings::Entries& entries) {
         return Settings::from(entries).nodes.list().at(0).display();
@@ -39,13 +47,12 @@ struct GivenSettings : testing::Test {
                                             : Credentials{};
     }
 
-    // Returns the remedies of check(), and expects the log to have the same for the node.
+    // Returns the remedy for the node's fault from check(), and expects the log to have the same.
     [[nodiscard]] static std::string remedy_for(Settings settings) {
         const StandardError log;
-        settings.options.connect_timeout = patience;
-        Redlock locks{settings};
-        std::string remedy = locks.check().value().findings.at(0).remedy;
-        EXPECT_TRUE(eventually(patience, [&] { return !log.lines("fix: " + remedy).empty(); })) << remedy;
+        settings.options.node_timeout = settings.options.connect_timeout = patience;
+        std::string remedy = first_remedy(Redlock{settings}.check().value());
+        EXPECT_THAT(log.lines("fix: " + remedy), testing::SizeIs(1)) << remedy;
         return remedy;
     }
 
@@ -210,7 +217,8 @@ TEST_F(GivenSettings, failures_and_findings_name_the_variable_and_keep_a_name) {
     const StandardError log;
     Redlock locks{Settings::from({{"host", server.socket_path()}})};
     std::string text;
-    for (const Finding& finding : locks.check().value().findings) text += finding.remedy;
+    const CheckReport report = locks.check().value();
+    for (const Finding& finding : report.findings) text += finding.remedy;
     EXPECT_THAT(text, testing::AllOf(testing::HasSubstr("REDLOCK_QUARANTINE"),
                                      testing::Not(testing::HasSubstr("Options::restart_quarantine"))));
     EXPECT_THAT(locks.try_lock("Options::fence_ttl", 10s).error().message(),
@@ -219,39 +227,36 @@ TEST_F(GivenSettings, failures_and_findings_name_the_variable_and_keep_a_name) {
 }
 
 TEST(SentinelPassword, comes_from_its_variable_or_file_unless_the_uri_has_one) {
-    SentinelSetup setup{{.password = "of master", .sentinel_password = "first"}};
+    SentinelSetup setup{{.password = "of-master", .sentinel_password = "hunter1"}};
     const TemporaryDirectory files;
     const std::string file = files.file("password");
     const std::string uri = "redis+sentinel://" + setup.sentinel(0).place() + "/main";
     const auto fault_with = [&](std::map<std::string, std::string> values) {
         values.insert(
-            {{"REDLOCK_NODES", uri}, {"REDLOCK_PASSWORD", "of master"}, {"REDLOCK_QUARANTINE", "0"}});
+            {{"REDLOCK_NODES", uri}, {"REDLOCK_PASSWORD", "of-master"}, {"REDLOCK_QUARANTINE", "0"}});
         const Variables variables{values};
         Settings settings = Settings::from_environment();
         settings.options.observer = nullptr;
         settings.options.connect_timeout = patience;
-        for (const Finding& finding : Redlock{settings}.check().value().findings) {
-            if (finding.severity == Severity::error) return finding.remedy;
-        }
-        return std::string{};
+        return first_remedy(Redlock{settings}.check().value());
     };
     EXPECT_EQ(fault_with({}), "set REDLOCK_SENTINEL_PASSWORD");
-    EXPECT_EQ(fault_with({{"REDLOCK_SENTINEL_PASSWORD", "first"}}), "");
-    EXPECT_EQ(fault_with({{"REDLOCK_SENTINEL_PASSWORD", "'first'\r"}}), "");
+    EXPECT_EQ(fault_with({{"REDLOCK_SENTINEL_PASSWORD", "hunter1"}}), "");
+    EXPECT_EQ(fault_with({{"REDLOCK_SENTINEL_PASSWORD", "'hunter1'\r"}}), "");
     EXPECT_EQ(fault_with({{"REDLOCK_SENTINEL_PASSWORD", "wrong"},
-                          {"REDLOCK_NODES", uri + "?sentinel_password=first"}}),
+                          {"REDLOCK_NODES", uri + "?sentinel_password=hunter1"}}),
               "");
-    EXPECT_THAT(fault_with({{"REDLOCK_SENTINEL_PASSWORD", "first"},
+    EXPECT_THAT(fault_with({{"REDLOCK_SENTINEL_PASSWORD", "hunter1"},
                             {"REDLOCK_NODES", uri + "?sentinel_password=wrong"}}),
                 testing::HasSubstr("sentinel_password in the URI;"));
-    std::ofstream{file} << "REDLOCK_PASSWORD=other\nREDLOCK_SENTINEL_PASSWORD=\"first\"\r\n";
+    std::ofstream{file} << "REDLOCK_PASSWORD=other\nREDLOCK_SENTINEL_PASSWORD=\"hunter1\"\r\n";
     EXPECT_EQ(fault_with({{"REDLOCK_SENTINEL_PASSWORD_FILE", file}}), "");
 }
 
 TEST(SentinelPassword, follows_its_file_without_a_new_client) {
     SentinelSetup setup{{.sentinel_password = "second"}};
     const TemporaryDirectory files;
-    std::ofstream{files.file("password")} << "first\n";
+    std::ofstream{files.file("password")} << "hunter1\n";
     const StandardError log;
     Redlock locks{Settings::from({{"nodes", "redis+sentinel://" + setup.sentinel(0).place() + "/main"},
                                   {"sentinel_password_file", files.file("password")},
@@ -261,7 +266,7 @@ TEST(SentinelPassword, follows_its_file_without_a_new_client) {
     }));
     std::ofstream{files.file("password")} << "second\n";
     EXPECT_TRUE(got(locks.lock("name", {.wait = patience})));
-    EXPECT_THAT(log.lines("first"), testing::IsEmpty());
+    EXPECT_THAT(log.lines("hunter1"), testing::IsEmpty());
 }
 
 }  // namespace

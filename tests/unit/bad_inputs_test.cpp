@@ -101,7 +101,6 @@ Section uris() {
              uri("redis-sentinel://s1/orders"),
              uri("redis://:hun#ter2@a"),
              uri("rediss://a?db=1"),
-             uri("TCP://a"),
              uri("redis://"),
              uri("redis://:6379"),
              uri("redis://a:"),

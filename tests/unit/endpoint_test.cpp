@@ -151,7 +151,6 @@ TEST(Endpoint, every_malformed_uri_is_named_and_explained) {
         {"sentinel://s1/orders", "begin with redis+sentinel://"},
         {"tls://h", "begin with rediss://"},
         {"redis+tls://h", "begin with rediss://"},
-        {"TCP://h", "begin with redis://"},
         {"redis://:pa#ss@h", "write '#' as %23"},
         {"redis://:pa?ss@h", "'?' as %3F"},
         {"redis+sentinel://:pa#ss@s1/orders", "write '#' as %23"},

@@ -196,7 +196,7 @@ TEST_F(Findings, Why_a_login_failed_decides_the_remedy) {
     EXPECT_THAT(of_fault(Vote::refused, "DENIED Redis is running in protected mode because"),
                 HasSubstr("set a password on the server"));
     EXPECT_THAT(of_fault(Vote::refused, "ERR wrong number of arguments for 'auth' command"),
-                HasSubstr("leave the user out"));
+                HasSubstr("remove the user"));
     EXPECT_THAT(
         of_fault(Vote::refused, std::string{detail::no_release} + "NOPERM this user has no permissions",
                  Cause::no_scripts),

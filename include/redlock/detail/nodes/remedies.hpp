@@ -154,9 +154,9 @@ inline constexpr std::string_view silent_end_remedy =
                "remove sentinel_user in the URI or Options::sentinel_credentials: these sentinels have no "
                "users"},
         Remedy{"protected mode",
-               "set a password on the sentinels, which all their other clients then need too, and set "
-               "sentinel_password in the URI or Options::sentinel_credentials; or protected-mode no, if a "
-               "firewall keeps strangers out"},
+               "set a password on the sentinels, and set sentinel_password in the URI or "
+               "Options::sentinel_credentials, but all their other clients then need it too; or "
+               "protected-mode no, if a firewall keeps strangers out"},
         Remedy{"max number of clients",
                "raise maxclients on the sentinels, or look for a client that leaks connections"},
         Remedy{
@@ -176,8 +176,8 @@ inline constexpr std::string_view silent_end_remedy =
         Remedy{"invalid password", "correct the password in the URI or Options::credentials"},
         Remedy{
             "protected mode",
-            "set a password on the server, which all its other clients then need too, and set the password "
-            "in the URI or Options::credentials; or protected-mode no, if a firewall keeps strangers out"},
+            "set a password on the server, and set the password in the URI or Options::credentials, but all "
+            "its other clients then need it too; or protected-mode no, if a firewall keeps strangers out"},
         Remedy{
             "'auth'",
             "remove the user in the URI or Options::credentials: the server has no users (before Redis 6)"},
