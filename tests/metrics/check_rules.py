@@ -14,10 +14,14 @@ import subprocess
 import sys
 import tempfile
 
-RULES = pathlib.Path(__file__).resolve().parents[2] / "examples" / "metrics" / "rules.yml"
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+RULES = ROOT / "examples" / "metrics" / "rules.yml"
 # Series have one sample a minute.
 ZERO, ONE, STEP = "0x120", "1x120", "0x5 1x120"
 DAY = 24 * 60
+# Each error code, so that a new one needs a place in the rule.
+ERRORS = re.findall(r'case errc::(\w+):', (ROOT / "include/redlock/result.hpp").read_text(encoding="utf-8"))
+FAILURES = sorted({*ERRORS} - {"contended", "cancelled"})
 
 
 def first_run(outcome, scraped_from):
@@ -31,6 +35,40 @@ def nodes(up, total, instance="a"):
 
 def last(what, instance, values, file="f"):
     return {f'run_last_{what}_timestamp_seconds{{instance="{instance}",file="{file}",resource="r"}}': values}
+
+
+def calls(**outcomes):
+    return {f'calls_total{{outcome="{outcome}"}}': values for outcome, values in outcomes.items()}
+
+
+def every(minutes, times):
+    """A counter that rises at that interval, and then stays."""
+    return " ".join(f"{count}x{minutes - 1}" for count in range(times)) + f" {times}x120"
+
+
+def gap_cases(counters, window):
+    """`counters` maps series to their alerts, which last for `window` minutes. The gap in the scrapes is longer."""
+    alerts, back = " ".join(counters.values()), 2 * window + 10
+
+    def gap(before, after):
+        return f"{before}x{window + 1} stale _x{window + 7} {after}x70"
+
+    def all_are(values):
+        return dict.fromkeys(counters, values)
+
+    fires, is_quiet = {back - 1: "", back: alerts, back + window + 1: ""}, {back: "", back + 2: ""}
+    yield all_are(gap(0, 1)), fires
+    yield all_are(gap(3, 3)), is_quiet
+    # The counters start again, in the gap or between two scrapes.
+    yield all_are(gap(3, 1)), fires
+    yield all_are(gap(3, 0)), is_quiet
+    yield all_are(f"3x{back - 1} 0x70"), is_quiet
+    if "runs_total" in str(counters):  # a job's counters outlive its process
+        return
+    yield all_are(f"_x{back} 1x70"), fires
+    # Only the number of calls shows these restarts.
+    yield all_are(gap(1, 1)) | calls(granted=gap(90, 2)), fires
+    yield all_are(gap(1, 0)) | calls(granted=gap(90, 2)), is_quiet
 
 
 # The input series, and the alerts that fire at given minutes.
@@ -48,7 +86,16 @@ CASES = [
     ({'other_lists_total{two_holders="possible"}': STEP}, {4: "", 7: "OtherList", 15: ""}),
     ({'other_lists_total{two_holders="not_yet"}': STEP}, {7: ""}),
     ({"renewals_late_total": STEP}, {4: "", 7: "RenewalLate", 15: ""}),
-    ({'calls_total{outcome="unreachable"}': STEP}, {4: "", 7: "CallsFailing", 15: ""}),
+    *((calls(**{outcome: STEP}), {4: "", 7: "CallsFailing", 15: ""}) for outcome in FAILURES),
+    # Rare calls that keep failing keep the alert up, until one works or they stop.
+    (calls(unreachable=every(10, 4), granted="5x49 6x70"),
+     {10: "CallsFailing"} | dict.fromkeys(range(20, 50, 3), "CallsFailing") | {50: "", 65: ""}),
+    (calls(too_slow=every(10, 4)), {60: "CallsFailing", 101: ""}),
+    # A shutdown cancels calls once. A caller with a time limit cancels them all, for as long as Redis hangs.
+    (calls(cancelled="0x20 30 50x60"), dict.fromkeys(range(21, 60, 2), "")),
+    (calls(cancelled=every(4, 10), granted=ONE), {10: "", 20: "CallsFailing", 39: "CallsFailing", 51: ""}),
+    (calls(cancelled=every(4, 10), granted=every(4, 10)), {20: "", 39: ""}),
+    (calls(cancelled=every(4, 10)) | {'node_votes_total{vote="denied"}': every(4, 10)}, {20: "", 39: ""}),
     ({'calls_total{outcome="contended"}': STEP}, {7: ""}),
     *((nodes(total, total), {6: ""}) for total in (1, 2, 3, 5)),
     *((nodes(*size), {4: "", 6: "NodeDown"}) for size in ((4, 5), (5, 7))),
@@ -77,6 +124,15 @@ CASES = [
     (last("success", "a", "1x1600") | last("success", "b", "0+60x1600"), {DAY + 130: ""}),
     # A job that has never succeeded is first seen after an hour.
     (last("success", "a", "_x60 0x1600"), {DAY + 170: "", DAY + 190: "JobOverdue"}),
+    *gap_cases({'losses_total{reason="expired"}': "LockLost", 'losses_total{reason="renew_limit"}': "RenewLimitReached",
+                'other_lists_total{two_holders="possible"}': "OtherList", "renewals_late_total": "RenewalLate",
+                'calls_total{outcome="unreachable"}': "CallsFailing", "events_missed_total": "EventsMissed"}, 5),
+    *gap_cases({"node_clock_jumps_total": "ClockJumped"}, 60),
+    *gap_cases({'runs_total{outcome="lock_lost"}': "JobLockLost", 'runs_total{outcome="error"}': "JobCannotStart"}, 60),
+    # The gap is longer than the rule looks back.
+    ({'losses_total{reason="expired"}': f"0x8 stale _x{DAY + 10} 1x20"}, {DAY + 20: "LockLost", DAY + 30: ""}),
+    # A job's first run falls into a gap.
+    (first_run("lock_lost", 80) | {"up": "0x79 1x120"}, {79: "", 82: "JobLockLost", 141: ""}),
 ]
 
 
@@ -84,7 +140,8 @@ def as_test(series, firing):
     return {
         "name": str(series),
         "interval": "1m",
-        "input_series": [{"series": "redlock_" + name, "values": values} for name, values in series.items()],
+        "input_series": [{"series": name if name == "up" else "redlock_" + name, "values": values}
+                         for name, values in series.items()],
         "promql_expr_test": [{
             "expr": 'group by (alertname) (ALERTS{alertstate="firing"})',
             "eval_time": f"{minute}m",
@@ -101,19 +158,29 @@ def severity_test(reason, severity):
     }]}
 
 
+def run(tests, interval):
+    with tempfile.NamedTemporaryFile("w", suffix=".yml") as file:
+        json.dump({"rule_files": [str(RULES)], "evaluation_interval": interval, "tests": tests}, file)
+        file.flush()
+        return subprocess.call(["promtool", "test", "rules", file.name])
+
+
 def main():
     tested = {name for _, firing in CASES for names in firing.values() for name in names.split()}
-    untested = set(re.findall(r"- alert: (?:Redlock)?(\w+)", RULES.read_text(encoding="utf-8"))) - tested
+    rules = RULES.read_text(encoding="utf-8")
+    untested = set(re.findall(r"- alert: (?:Redlock)?(\w+)", rules)) - tested
     if untested:
         sys.exit(f"FAILED: no case fires {sorted(untested)}")
+    # The other alerts fire with one node too.
+    for name, texts in re.findall(r"- alert: (\w+).*?annotations:(.*?description:[^\n]*)", rules, re.DOTALL):
+        if name != "RedlockQuorumAtRisk" and re.search("majority|quorum|(few|the|its|other) nodes|every node", texts):
+            sys.exit(f"FAILED: the text of {name} does not fit one node")
     if not shutil.which("promtool"):
         sys.exit(77)
-    tests = [as_test(*case) for case in CASES]
-    tests += [severity_test("revoked", "critical"), severity_test("renew_limit", "warning")]
-    with tempfile.NamedTemporaryFile("w", suffix=".yml") as file:
-        json.dump({"rule_files": [str(RULES)], "tests": tests}, file)
-        file.flush()
-        sys.exit(subprocess.call(["promtool", "test", "rules", file.name]))
+    short = [as_test(*case) for case in CASES if max(case[1]) < DAY]
+    short += [severity_test("revoked", "critical"), severity_test("renew_limit", "warning")]
+    days = [as_test(*case) for case in CASES if max(case[1]) >= DAY]
+    sys.exit(run(short, "1m") or run(days, "5m"))
 
 
 if __name__ == "__main__":
