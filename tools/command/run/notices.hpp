@@ -1,38 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
-// Messages that never block the sender.
+// The messages of redlock run. They must not delay the job's end, a renewal or the release.
 #pragma once
 
-#include <future>
 #include <mutex>
 #include <string>
 #include <utility>
 
+#include "run/signals.hpp"
+#include "settings/output.hpp"
 #include "settings/settings.hpp"
 
 namespace command {
 
-/// Prints messages in order, in the background. Standard error may be a full pipe or a paused terminal, and
-/// that must not delay the end of a job. Thread-safe. The destructor waits for the last message.
+/// Keeps say() from blocking, in any thread. The destructor waits for the last message, unless nobody reads
+/// it. So a process has only one, which ends last.
 class Notices {
    public:
-    ~Notices() {
-        if (last_.valid()) last_.wait();
-    }
+    Notices() noexcept { queue_messages(); }
+    Notices(const Notices&) = delete;
+    Notices& operator=(const Notices&) = delete;
+    ~Notices() { await_messages(was_asked_to_end); }
 
-    /// Skips a message that repeats the previous one.
+    /// Skips a message that repeats the previous one. Thread-safe.
     void add(const std::string& text) {
         const std::scoped_lock lock{mutex_};
-        if (std::exchange(last_text_, text) == text) return;
-        last_ = std::async([text, previous = last_]() mutable {
-            if (previous.valid()) std::exchange(previous, {}).wait();
-            say(text);
-        });
+        if (std::exchange(last_text_, text) != text) say(text);
     }
 
    private:
     std::mutex mutex_;
     std::string last_text_;
-    std::shared_future<void> last_;
 };
 
 }  // namespace command

@@ -67,12 +67,11 @@ void write_metrics(const RunSettings& how, const RunRecord& record, Notices& not
     notices.add(message_of(error));
 }
 
-Exit report_error(const std::exception& error, const RunSettings& how, RunRecord record,
+Exit report_error(const std::exception& error, const RunSettings& how, RunRecord record, Notices& notices,
                   int status = failed) {
     say_error(error);
     record.outcome = Outcome::error;
     record.exit_status = status;
-    Notices notices;
     write_metrics(how, record, notices);
     return {status};
 }
@@ -115,8 +114,7 @@ void release_without_hold(redlock::Redlock& locks, redlock::Lock& lock, const Ru
 
 /// The keeper's work, from the first attempt to the release.
 Exit lock_and_run(redlock::Redlock& locks, const RunSettings& how, bool is_verbose, const Front& front,
-                  RunRecord& record) {
-    Notices notices;
+                  RunRecord& record, Notices& notices) {
     const auto finish = [&](Outcome outcome, Exit exit) {
         record.outcome = outcome;
         record.exit_status = exit.status;
@@ -162,7 +160,8 @@ int run(const Settings& settings, const RunSettings& how) {
     if (how.is_shell_line && refuses_every_line(how.job.front())) {
         const std::runtime_error error{"SHELL is " + how.job.front() +
                                        ", which cannot run the line of -c; set SHELL=/bin/sh"};
-        return report_error(error, how, record, cannot_execute).status;
+        Notices notices;
+        return report_error(error, how, record, notices, cannot_execute).status;
     }
     try {
         // These may wait for a pipe, so they come before any signal is blocked.
@@ -173,21 +172,23 @@ int run(const Settings& settings, const RunSettings& how) {
                 redlock::combine_observers({options.observer, std::make_shared<ClockWarner>()});
         check_stop_time(how, options);
         const bool is_verbose = settings.is_verbose();
-        if (is_verbose) warn_of_slips(how, options);
         const SavedTerminal terminal;
         const Exit exit = run_keeper([&](const Front& front) {
+            Notices notices;
             try {
+                if (is_verbose) warn_of_slips(how, options);
                 redlock::Redlock locks{nodes, options};
-                return lock_and_run(locks, how, is_verbose, front, record);
+                return lock_and_run(locks, how, is_verbose, front, record, notices);
             } catch (const std::exception& error) {
-                return report_error(error, how, record);
+                return report_error(error, how, record, notices);
             }
         });
         if (exit.signal != 0) die_of(exit.signal);
         if (exit.was_cut_short) terminal.restore();
         return exit.status;
     } catch (const std::exception& error) {
-        return report_error(error, how, record).status;
+        Notices notices;
+        return report_error(error, how, record, notices).status;
     }
 }
 

@@ -12,6 +12,13 @@
 namespace command {
 namespace {
 
+constexpr std::array requests_to_end{SIGHUP, SIGINT, SIGQUIT, SIGTERM};
+
+bool& has_taken_request_to_end() noexcept {
+    static bool has_taken = false;
+    return has_taken;
+}
+
 /// Like an init, we forward every signal except those that are about our own children, output and faults.
 bool is_forwarded(int signal) noexcept {
     constexpr std::array own{SIGKILL, SIGSTOP, SIGCHLD, SIGTTIN, SIGTTOU, SIGPIPE, SIGXFSZ,
@@ -51,6 +58,7 @@ void Signals::wake() noexcept { ::kill(::getpid(), SIGCHLD); }
 std::optional<signalfd_siginfo> Signals::take() const noexcept {
     for (;;) {
         const auto signal = read_value<signalfd_siginfo>(fd_);
+        if (signal && asks_to_end(static_cast<int>(signal->ssi_signo))) has_taken_request_to_end() = true;
         if (!signal || signal->ssi_signo != SIGCHLD) return signal;
     }
 }
@@ -60,6 +68,15 @@ sigset_t set_of(int signal) noexcept {
     ::sigemptyset(&set);
     ::sigaddset(&set, signal);
     return set;
+}
+
+bool asks_to_end(int signal) noexcept { return std::ranges::count(requests_to_end, signal) > 0; }
+
+bool was_asked_to_end() noexcept {
+    sigset_t pending{};
+    ::sigpending(&pending);
+    const auto is_pending = [&](int signal) { return ::sigismember(&pending, signal) == 1; };
+    return has_taken_request_to_end() || std::ranges::any_of(requests_to_end, is_pending);
 }
 
 void deliver_pending(int signal) noexcept {

@@ -48,6 +48,10 @@ class Signals {
 
 [[nodiscard]] sigset_t set_of(int signal) noexcept;
 
+[[nodiscard]] bool asks_to_end(int signal) noexcept;
+/// Returns true if such a signal is pending, or if this process has taken one. Call it from the main thread.
+[[nodiscard]] bool was_asked_to_end() noexcept;
+
 /// If this blocked signal is pending, lets it take its default action.
 void deliver_pending(int signal) noexcept;
 

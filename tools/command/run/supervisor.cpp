@@ -45,10 +45,6 @@ std::string exec_failure(const RunSettings& how, int error) {
     return text;
 }
 
-bool asks_to_end(int signal) {
-    return signal == SIGHUP || signal == SIGINT || signal == SIGQUIT || signal == SIGTERM;
-}
-
 /// Containers are also stopped with SIGPWR or a real-time signal. It counts once it has ended the command.
 bool may_ask_to_end(int signal) {
     return signal == SIGPWR || signal == SIGXCPU || signal >= SIGRTMIN || asks_to_end(signal);

@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writes the command's messages, with its flags in place of the library's options.
-#include <termios.h>
 #include <unistd.h>
 
-#include <cerrno>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -13,6 +11,7 @@
 #include <redlock/detail/base/wording.hpp>
 #include <redlock/detail/settings/phrases.hpp>
 
+#include "settings/output.hpp"
 #include "settings/settings.hpp"
 
 namespace command {
@@ -50,21 +49,6 @@ redlock::detail::Wording our_wording() {
     return redlock::detail::Wording{std::move(phrases)};
 }
 
-/// A job such as sudo or ssh may have switched the terminal's newline translation off.
-const char* line_end() {
-    termios modes{};
-    return ::tcgetattr(STDERR_FILENO, &modes) == 0 && (modes.c_oflag & OPOST) == 0 ? "\r\n" : "\n";
-}
-
-void write_all(int descriptor, std::string_view rest) noexcept {
-    while (!rest.empty()) {
-        const ssize_t written = ::write(descriptor, rest.data(), rest.size());
-        if (written < 0 && errno == EINTR) continue;
-        if (written <= 0) return;
-        rest.remove_prefix(static_cast<std::size_t>(written));
-    }
-}
-
 }  // namespace
 
 std::string in_our_words(std::string_view text) {
@@ -78,7 +62,7 @@ std::string message_of(const std::exception& error) { return std::string{redlock
 void say_error(const std::exception& error) { say(message_of(error)); }
 
 void say(const std::string& text) {
-    write_all(STDERR_FILENO, "redlock: " + in_our_words(redlock::detail::printable(text)) + line_end());
+    write_message("redlock: " + in_our_words(redlock::detail::printable(text)));
 }
 
 void print_line(const std::string& text) { write_all(STDOUT_FILENO, text + "\n"); }
