@@ -60,6 +60,7 @@ struct Finding {
         address_unusable,     ///< the master was reached, but not at its first address. Since 0.4.
         atomicity_unknown,    ///< the server might not run scripts atomically. Since 0.5.
         undeclared_keys,      ///< scripts may use only declared keys, so waiters poll. Since 0.5.
+        unknown_variable,     ///< a variable's name seems misspelt. Only the command reports it. Since 0.7.
     };
 
     Severity severity = Severity::note;  ///< how bad it is
@@ -152,6 +153,7 @@ struct CheckReport {
         case Code::address_unusable: return "address_unusable";
         case Code::atomicity_unknown: return "atomicity_unknown";
         case Code::undeclared_keys: return "undeclared_keys";
+        case Code::unknown_variable: return "unknown_variable";
     }
     return "unspecified";
 }

@@ -27,7 +27,7 @@ _redlock() {
         return
         ;;
     --nodes | --user | --sentinel-user | --node-timeout | --quarantine | --server-name | --ttl | -w | --wait | -E | --kill-after | --interval | --count | \
-        --connect-timeout | --fence-ttl | --fence-suffix | --queue-suffix | --meta-prefix | --shards | --hold | --max-time | --stop-time | --permits | --also | --timeout | --conflict-exit-code | -c | --command)
+        --connect-timeout | --fence-ttl | --fence-suffix | --queue-suffix | --meta-prefix | --shards | --accept | --hold | --max-time | --stop-time | --permits | --also | --timeout | --conflict-exit-code | -c | --command)
         return
         ;;
     esac
@@ -57,7 +57,7 @@ _redlock() {
         options+=' --ttl --wait --nonblock --conflict-exit-code --kill-after --hold --also --command --exclusive --close --metrics-file'
         options+=' --shared --permits --single-child --stop-time --max-time'
         ;;
-    check) options+=' --json --shards' ;;
+    check) options+=' --json --shards --accept' ;;
     inspect) options+=' --json' ;;
     watch) options+=' --interval --count' ;;
     list) options+=' --all --json' ;;

@@ -20,8 +20,10 @@
 #include <redlock/redlock.hpp>
 #include <redlock/shards.hpp>
 
+#include "reports/accept.hpp"
 #include "reports/json.hpp"
 #include "reports/reports.hpp"
+#include "reports/variables.hpp"
 
 namespace command {
 namespace {
@@ -40,6 +42,8 @@ bool endangers_exclusion(const Finding& finding) {
         finding.code == Finding::Code::other_list && finding.severity == Severity::error;
     return is_other_list || finding.code == Finding::Code::evicts;
 }
+
+bool is_about_node(const Finding& finding) { return finding.node.has_value(); }
 
 bool costs_vote(const Finding& finding) {
     if (finding.code == Finding::Code::quarantined) return true;
@@ -92,22 +96,27 @@ std::string headline(Status status, const std::string& summary) {
     return joined({status_names.at(status), ": ", without_bars(redlock::detail::printable(summary)), "\n"});
 }
 
-std::string verdict_json(Status status, const std::string& summary, std::size_t voters, std::size_t quorum) {
-    const bool is_known = status != unknown;
-    return json::object({{"status", json::text(status_names.at(status))},
-                         {"summary", json::text(summary)},
-                         {"has_quorum", json::boolean(is_known && voters >= quorum)},
-                         {"voters", is_known ? std::to_string(voters) : "null"},
-                         {"quorum", is_known ? std::to_string(quorum) : "null"}});
-}
-
 struct Verdict {
     redlock::CheckReport report;
     std::size_t voters = 0;
     std::size_t quorum = 0;
     Status status = ok;
     std::string summary{};
+    std::vector<std::string> accepted{};  ///< the codes of the warnings that became notes
 };
+
+std::string verdict_json(const Verdict& verdict) {
+    const auto& [report, voters, quorum, status, summary, accepted] = verdict;
+    const bool is_known = status != unknown;
+    std::string findings = to_json(report);
+    if (!is_known) findings.replace(0, findings.find(','), R"({"fit":false)");
+    return json::merged(findings, json::object({{"status", json::text(status_names.at(status))},
+                                                {"summary", json::text(summary)},
+                                                {"has_quorum", json::boolean(is_known && voters >= quorum)},
+                                                {"voters", is_known ? std::to_string(voters) : "null"},
+                                                {"quorum", is_known ? std::to_string(quorum) : "null"},
+                                                {"accepted", json::texts(accepted)}}));
+}
 
 /// Unless a variable sets it, our fence_ttl is a day, but that of programs is shorter. So they need a better
 /// clock than we do.
@@ -122,8 +131,7 @@ void examine_clock_for_programs(redlock::CheckReport& report) {
     };
     if (!is_quorum_off(1) && !is_quorum_off(-1)) return;
     report.findings.insert(
-        std::ranges::find_if(report.findings,
-                             [](const Finding& finding) { return finding.node.has_value(); }),
+        std::ranges::find_if(report.findings, is_about_node),
         {Severity::note, Finding::Code::clock_offset, std::nullopt, "",
          "the wall clock of this machine is too far off for programs with the recommended options",
          "they keep fencing counters for ten minutes, so their fencing tokens can go backwards if their "
@@ -132,13 +140,15 @@ void examine_clock_for_programs(redlock::CheckReport& report) {
          "synchronise the clocks of this machine and the nodes (NTP), or raise REDLOCK_FENCE_TTL"});
 }
 
-Verdict verdict_on(redlock::Redlock& locks, const Settings& settings, const std::string& name) {
+Verdict verdict_on(redlock::Redlock& locks, const Settings& settings, const std::string& name,
+                   const Codes& codes) {
     Verdict verdict{locks.check(name).value()};
-    auto& [report, voters, quorum, status, summary] = verdict;
+    auto& [report, voters, quorum, status, summary, accepted] = verdict;
     if (!settings.sources["fence_ttl"].is_set()) examine_clock_for_programs(report);
     for (Finding& finding : report.findings) {
         for (std::string* text : {&finding.what, &finding.why, &finding.remedy}) *text = in_our_words(*text);
     }
+    accepted = accept_warnings(codes, report);
     voters = voters_in(report);
     quorum = redlock::detail::quorum_of(report.nodes.size());
     status = report.is_fit() && voters == report.nodes.size() ? ok : warning;
@@ -148,30 +158,34 @@ Verdict verdict_on(redlock::Redlock& locks, const Settings& settings, const std:
     summary = joined({has_other_list ? "another list of nodes is in use; " : "", voters, " of ",
                       report.nodes.size(), " nodes can vote",
                       voters < quorum ? joined({", but a lock needs ", quorum}) : "", causes_in(report)});
+    for (const std::string& code : accepted)
+        summary += (code == accepted.front() ? "; accepted " : ", ") + code;
     return verdict;
 }
 
-int print(const Verdict& verdict, bool is_json) {
-    const auto& [report, voters, quorum, status, summary] = verdict;
+int print(Verdict verdict, bool is_json) {
+    redlock::CheckReport& report = verdict.report;
+    const std::vector<Finding> notes = misspelt_variables();
+    report.findings.insert(std::ranges::find_if(report.findings, is_about_node), notes.begin(), notes.end());
     if (is_json) {
-        std::cout << json::merged(to_json(report), verdict_json(status, summary, voters, quorum)) << '\n';
+        std::cout << verdict_json(verdict) << '\n';
     } else {
-        std::string details = to_string(report);
+        std::string details = report.nodes.empty() && notes.empty() ? "" : to_string(report);
         if (!report.is_fit()) details.erase(0, details.find('\n') + 1);  // our headline replaces that line
-        std::cout << headline(status, summary)
+        std::cout << headline(verdict.status, verdict.summary)
                   << (::isatty(STDOUT_FILENO) == 1 ? details : without_bars(details));
     }
-    return status;
+    return verdict.status;
 }
 
 }  // namespace
 
-int check(const Settings& settings, const std::string& name, bool is_json) {
+int check(const Settings& settings, const std::string& name, const Codes& accepted, bool is_json) {
     auto locks = connect(settings);
-    return print(verdict_on(locks, settings, name), is_json);
+    return print(verdict_on(locks, settings, name, accepted), is_json);
 }
 
-int check_shards(const Settings& settings, std::size_t count, bool is_json) {
+int check_shards(const Settings& settings, std::size_t count, const Codes& accepted, bool is_json) {
     const redlock::Endpoints clusters = nodes_of(settings);
     const redlock::Options options = options_of(settings, clusters);
     std::optional<Verdict> worst;
@@ -179,7 +193,7 @@ int check_shards(const Settings& settings, std::size_t count, bool is_json) {
     for (std::size_t i = 0; i < count; ++i) {  // one at a time, because each takes a dozen descriptors
         const redlock::Shard shard = redlock::detail::shard_on_tag(clusters, i);
         redlock::Redlock locks{shard.nodes, options};
-        Verdict verdict = verdict_on(locks, settings, {});
+        Verdict verdict = verdict_on(locks, settings, {}, accepted);
         verdict.summary.insert(0, shard.name + ": ");
         if (verdict.status == ok) ++good;
         if (!worst || std::pair{verdict.status, worst->voters} > std::pair{worst->status, verdict.voters})
@@ -191,10 +205,7 @@ int check_shards(const Settings& settings, std::size_t count, bool is_json) {
 }
 
 int check_unknown(const std::string& reason, bool is_json) {
-    constexpr const char* no_report = R"({"fit":false,"worst":null,"nodes":[],"findings":[]})";
-    std::cout << (is_json ? json::merged(no_report, verdict_json(unknown, reason, 0, 0)) + "\n"
-                          : headline(unknown, reason));
-    return unknown;
+    return print({.report = {}, .status = unknown, .summary = reason}, is_json);
 }
 
 }  // namespace command

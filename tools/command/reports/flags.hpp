@@ -6,6 +6,7 @@
 #include <functional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include <CLI/CLI.hpp>
 
@@ -23,6 +24,7 @@ struct ReportSettings {
     bool is_confirmed = false;
     bool is_forced = false;
     WatchSettings watch{};
+    std::vector<std::string> accepted{};
 };
 
 inline void warn_of_pattern(const ReportSettings& how) {
@@ -46,8 +48,12 @@ inline void add_reports(CLI::App& app, const Settings& settings, ReportSettings&
     };
 
     CLI::App* sub = add("check", "check that the nodes are fit for locks, and say what to set", [&] {
-        return how.shards == 0 ? check(settings, how.name, how.is_json)
-                               : check_shards(settings, how.shards, how.is_json);
+        // The shell makes two words of `--accept replicated, slow`. The second is no NAME.
+        if (!how.accepted.empty() && how.accepted.back().ends_with(','))
+            how.accepted.push_back(std::exchange(how.name, {}));
+        const Codes accepted = codes_to_accept(unmarked(how.accepted));
+        return how.shards == 0 ? check(settings, how.name, accepted, how.is_json)
+                               : check_shards(settings, how.shards, accepted, how.is_json);
     });
     CLI::Option* name = sub->add_option("NAME", how.name, "also check the rights to this lock's keys");
     sub->add_option("--shards", how.shards,
@@ -56,6 +62,9 @@ inline void add_reports(CLI::App& app, const Settings& settings, ReportSettings&
         ->transform(decimal)
         ->check(CLI::Range(1, 4096).description(""))
         ->excludes(name);
+    sub->add_option("--accept", how.accepted, "turn this warning into a note; may be a list, or repeated")
+        ->allow_extra_args(false)
+        ->type_name("CODE");
     sub->add_flag("--json", how.is_json, "print one JSON object");
 
     sub = add("list", "show what is locked, by whom, and for how long",

@@ -7,15 +7,18 @@
 #include <string>
 #include <vector>
 
+#include "reports/accept.hpp"
 #include "settings/settings.hpp"
 
 namespace command {
 
 /// Reports whether the nodes are fit for locks. With a `name`, also checks the rights to that lock's keys.
-[[nodiscard]] int check(const Settings& settings, const std::string& name, bool is_json);
+[[nodiscard]] int check(const Settings& settings, const std::string& name, const Codes& accepted,
+                        bool is_json);
 
 /// Checks each tag of redlock::Shards::over_tags(), and reports the worst.
-[[nodiscard]] int check_shards(const Settings& settings, std::size_t count, bool is_json);
+[[nodiscard]] int check_shards(const Settings& settings, std::size_t count, const Codes& accepted,
+                               bool is_json);
 
 /// Prints the result of a check that could not start.
 [[nodiscard]] int check_unknown(const std::string& reason, bool is_json);

@@ -24,12 +24,8 @@ std::vector<char*> pointers_to(std::vector<std::string>& words) {
 
 /// The job gets neither the passwords nor the names, tokens and permit of an outer redlock run.
 bool is_inherited(std::string_view variable) {
-    std::string_view name = variable.substr(0, variable.find('='));
-    if (name == "REDLOCK_PASSWORD" || name == "REDLOCK_SENTINEL_PASSWORD" || name == "REDLOCK_PERMIT")
-        return false;
-    const auto separator = name.find_last_not_of("0123456789");
-    if (separator != std::string_view::npos && name[separator] == '_') name = name.substr(0, separator);
-    return name != "REDLOCK_NAME" && name != "REDLOCK_FENCING_TOKEN";
+    const std::string_view name = variable.substr(0, variable.find('='));
+    return name != "REDLOCK_PASSWORD" && name != "REDLOCK_SENTINEL_PASSWORD" && !is_set_for_job(name);
 }
 
 std::optional<Process> signal_each(const std::vector<Process>& processes, int signal) {
@@ -49,6 +45,13 @@ bool is_meant_to_survive(const Process& process, int signal) {
 }
 
 }  // namespace
+
+bool is_set_for_job(std::string_view name) {
+    if (name == "REDLOCK_PERMIT") return true;
+    const auto separator = name.find_last_not_of("0123456789");
+    if (separator != std::string_view::npos && name[separator] == '_') name = name.substr(0, separator);
+    return name == "REDLOCK_NAME" || name == "REDLOCK_FENCING_TOKEN";
+}
 
 Job::Job(std::vector<std::string> words, std::vector<std::string> variables, const Signals& signals,
          bool is_single_child)

@@ -7,12 +7,16 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "run/processes.hpp"
 #include "run/signals.hpp"
 
 namespace command {
+
+/// Returns true for the variables in which a job gets its names, tokens and permit.
+[[nodiscard]] bool is_set_for_job(std::string_view name);
 
 class Job {
    public:
