@@ -214,7 +214,7 @@ struct Options {
     std::optional<std::chrono::milliseconds> close_timeout{};
 
     /// Makes an idle Redlock notice a restart, so that it counts the quarantine from then and not from its
-    /// next call. From its first call on, it asks the nodes for their time once in a quarter of
+    /// next call. From its first call on, it asks the nodes for their time and role once in a quarter of
     /// `restart_quarantine`, but at most once per `watch_interval`. If either is 0, it sends nothing.
     /// Since 0.7.
     bool watch_idle = false;

@@ -73,7 +73,9 @@ def strings(path):
 
 root = pathlib.Path(sys.argv[1])
 library = root / 'include/redlock'
-phrases = [s for s in strings(root / 'tools/command/settings/messages.cpp') if re.search(r'::|_|\w\(', s)]
+tables = root / 'tools/command/settings/messages.cpp', library / 'detail/settings/phrases.hpp'
+phrases = [s for table in tables for s in strings(table) if re.search(r'::|_.* | .*_|\w\(', s)]
+phrases.sort(key=len, reverse=True)
 fields = re.findall(r'(?m)^    [\w:<>]+ ([a-z]+_\w+)(?:\{| =)', (library / 'options.hpp').read_text('utf-8'))
 assert 'node_timeout' in fields
 option = re.compile(r'Options::(?!min_version)\w|\bcheck\(|\b(' + '|'.join(fields) + r')\b')

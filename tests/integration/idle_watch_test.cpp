@@ -8,6 +8,7 @@
 #include <string>
 
 #include "integration/fixture.hpp"
+#include "support/command_log.hpp"
 #include "support/warnings.hpp"
 
 namespace redlock::test {
@@ -58,17 +59,17 @@ TEST_F(IdleClient, logs_the_outage_and_its_end) {
         eventually(patience, [&] { return warnings.so_far("its quarantine is over").size() > before; }));
 }
 
-TEST_F(IdleClient, sends_one_request_for_each_look) {
+TEST_F(IdleClient, sends_two_requests_for_each_look) {
     Redlock locks{server.uri(), options};
     use(locks);
     const auto began = std::chrono::steady_clock::now();
-    server.query({"CONFIG", "RESETSTAT"});
-    ASSERT_TRUE(eventually(patience, [&] { return server.command_stat("time") >= 4; }));
-    const auto looks = static_cast<std::int64_t>(server.command_stat("time"));
-    EXPECT_LE(looks, 2 + (std::chrono::steady_clock::now() - began) / 100ms);
-    for (const char* command : {"eval", "evalsha", "get", "ping", "role"})
-        EXPECT_EQ(server.command_stat(command), 0U) << command;
-    EXPECT_EQ(server.info("stats", "total_connections_received"), "0");
+    const CommandLog commands{server};
+    ASSERT_TRUE(eventually(patience, [&] { return commands.count({"TIME"}) >= 12; }));
+    const auto requests =
+        static_cast<std::int64_t>(commands.count({"TIME"}) + commands.count({"INFO", "replication"}));
+    EXPECT_LE(requests, 2 * (2 + (std::chrono::steady_clock::now() - began) / 100ms));
+    for (const char* other : {"EVAL", "EVALSHA", "GET", "PING", "CLIENT"})
+        EXPECT_EQ(commands.count({other}), 0U) << other;
 }
 
 TEST_F(IdleClient, R79_sends_nothing_unless_it_is_used_with_the_option_and_a_quarantine) {
