@@ -59,9 +59,8 @@ struct Settings {
             std::string value;
         };
 
-        Entries(std::initializer_list<Entry> entries = {})
-            : list_{entries} {}  // NOLINT(google-explicit-constructor)
-
+        /// Take a brace list, or a range whose elements have a `first` and a `second`.
+        Entries(std::initializer_list<Entry> entries) : list_{entries} {}
         template <class Range>
         requires requires(const Range& range) { Entry{std::begin(range)->first, std::begin(range)->second}; }
         Entries(const Range& pairs) {  // NOLINT(google-explicit-constructor)

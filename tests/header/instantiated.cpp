@@ -66,3 +66,6 @@ int use_all(redlock::Redlock& locks) {
 redlock::Settings read_settings();
 
 redlock::Settings read_settings() { return redlock::Settings::from_environment(); }
+redlock::Redlock connect_to(const std::string& host) {
+    return redlock::Redlock{redlock::Settings::from({{"host", host}, {"port", "1"}})};
+}
