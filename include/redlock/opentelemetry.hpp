@@ -92,7 +92,7 @@ class CallTracer final : public Observer {
                                      : event.way == Way::passed_on ? "passed_on"
                                                                    : "handed_over";
         record_hold(event, event.held_for,
-                    {way, event.failure ? to_string(*event.failure) : "", "no quorum confirmed the release"});
+                    {way, event.failure ? to_string(*event.failure) : "", "the release is not confirmed"});
     }
 
    private:

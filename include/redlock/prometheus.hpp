@@ -404,8 +404,7 @@ class PrometheusObserver final : public Observer {
     Counters& reader_calls_ = counters("redlock_reader_calls_total", "The calls that only read, by outcome",
                                        {"resource", "outcome"});
     Counters& shares_ = counters("redlock_shares_total", "Writers that became readers", {"resource"});
-    Histograms& attempt_seconds_ =
-        histograms("redlock_attempt_seconds", "Time for the nodes to decide an attempt");
+    Histograms& attempt_seconds_ = histograms("redlock_attempt_seconds", "Time until an attempt is decided");
     Histograms& wait_seconds_ =
         histograms("redlock_wait_seconds", "Duration of successful calls, including waiting");
     Histograms& hold_seconds_ = histograms("redlock_hold_seconds", "How long locks were held");

@@ -29,7 +29,7 @@ is_gone job
 [[ $(at_nodes get '{job}:redlock-fence') == "$counters" ]] || fail 'the fencing counter has changed'
 grep -qE "[0-9:.]{12} # (<lua> )?redlock break: .+ \(sudo by alice\) at [^ ]+ took 'job' from [^ ]+:$holder$" "$directory"/node?.log ||
     fail 'the break is not logged'
-expect 1 "no node that answered has 'job'" break --yes job
+expect 1 "found no key 'job'" break --yes job
 
 # A key that a late renewal puts back is deleted again. Another holder's key stays, and so does an adopted one.
 plant late app1:1

@@ -28,7 +28,7 @@ is_the_remedy_for_a_full_node() {
     query node1 config set maxmemory 0 >/dev/null
 }
 
-warnings() { grep -c 'behind that of the nodes, more than half of --fence-ttl' "$directory/out"; }
+warnings() { grep -c 'behind that of Redis, more than half of --fence-ttl' "$directory/out"; }
 
 limits_the_error_of_the_clock() {
     launch relay.log python3 -B "$(dirname -- "${BASH_SOURCE[0]}")/clock_relay.py" "$directory"/{ahead,node1}.sock 60

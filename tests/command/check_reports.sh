@@ -99,7 +99,7 @@ expect_json 1 "j['owner'] == '$holder' and 0 < j['remaining_ms'] <= 30000 and j[
     and j['since_us'] in [node['fencing_counter'] for node in j['nodes']]" inspect --json a
 expect_json 2 "j['state'] == 'undecided' and j['nodes'][1]['answer'] == 'unreachable'" --nodes "$no_quorum" inspect --json a
 expect 1 '^a: undecided: only 1 of 3 nodes can vote' --nodes "$no_quorum" inspect a
-expect 1 '^free: undecided: only 0 of 3 nodes can vote' --quarantine 1h inspect free
+expect 1 '^free: undecided: no node can vote' --quarantine 1h inspect free
 expect_json 125 "'NAME' in j['error']" inspect --json
 
 # "Since" comes from the fencing counter, but only if that belongs to the holder.

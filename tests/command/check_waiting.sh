@@ -17,7 +17,7 @@ split_votes() {
 split_votes split/1 1200
 expect 0 '^ran$' run -n -E 0 split/1 echo ran
 split_votes split/2 600000
-expect 125 'no majority.*split vote' run -n -E 0 --ttl 500ms split/2 true
+expect 125 'cannot lock.*split vote' run -n -E 0 --ttl 500ms split/2 true
 expect 1 'split vote' run -w 100ms split/2 true
 at_nodes del split/2 >/dev/null
 
@@ -71,7 +71,7 @@ expect 1 'outer redlock run' run nested "$redlock" run -n nested true
 at_nodes set eternal value >/dev/null
 expect 0 'no ttl' run -n -E 0 eternal false
 start eternal.out run eternal true
-says eternal.out "waiting for 'eternal'.* no ttl"
+says eternal.out "'eternal' is blocked by a key that has no ttl"
 at_nodes del eternal >/dev/null
 ends_with 0
 
@@ -83,7 +83,7 @@ for rights in '~other +@all' '~* +@all -set' '~* +@all -eval -evalsha' '~rights 
     says rights.out 'lacks a right'
 done
 REDLOCK_PASSWORD=wrong start login.out --user limited run rights true
-says login.out 'too few nodes can vote.*WRONGPASS'
+says login.out 'no lock can be granted now.*WRONGPASS'
 kill -TERM "$wrapper"
 ends_with 143
 
@@ -107,12 +107,12 @@ expect 0 '^ran$' --nodes "unix://$directory/promoted.sock" --quarantine 1s run -
 kill -STOP "${pids[0]}"
 expect 0 'still works' run -w 10s orders/2 echo still works
 kill -KILL "${pids[1]}"
-expect 125 'no majority: unreachable' run -n orders/2 true
-expect 125 'too few nodes can vote' run -w 2s orders/2 true
+expect 125 'cannot lock: unreachable' run -n orders/2 true
+expect 125 'no lock can be granted now' run -w 2s orders/2 true
 kill -CONT "${pids[0]}"
 
 # One stray key beside a dead node is not a holder.
 redis-cli -s node1.sock set stray value >/dev/null
-expect 125 'no majority' run -n -E 0 --ttl 500ms stray true
+expect 125 'cannot lock.*no holder has a quorum' run -n -E 0 --ttl 500ms stray true
 start stray.out run stray true
 says stray.out "no majority for 'stray'.* no ttl"

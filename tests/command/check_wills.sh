@@ -60,7 +60,7 @@ failures() {
     cp "$wills"/*.will "$wills/copy.will"
     expect 125 "copy.will' is a copy" wills "$wills"
     kill_holder
-    expect 125 "no quorum confirmed the release of 'kept'.*none.sock" --nodes "unix://$directory/none.sock" wills "$wills"
+    expect 125 "could not confirm the release of 'kept'.*none.sock" --nodes "unix://$directory/none.sock" wills "$wills"
     is_held kept || fail 'the lock is gone'
     expect 125 "^Freed 'kept'" wills "$wills"
     mv "$wills/copy.will" "$wills/12345678901234-1-1.will"
@@ -112,10 +112,10 @@ watching_through_an_outage() {
     hold outage
     kill -STOP "${pids[0]}" "${pids[1]}"
     kill_holder
-    says watcher.out 'no quorum confirmed'
+    says watcher.out 'could not confirm'
     kill -CONT "${pids[0]}" "${pids[1]}"
     await 'the will is not executed after the outage' has_no_will
-    says_once 'no quorum confirmed'
+    says_once 'could not confirm'
     ! is_held outage || fail 'the lock is not free'
     stop_watcher
 }

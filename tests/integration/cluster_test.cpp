@@ -137,7 +137,8 @@ TEST(RealCluster, R43_a_new_client_sits_out_only_the_rest_of_the_quarantine) {
     const Options options = quarantined_for(2s);
     ASSERT_TRUE(has_run_for(cluster.master_of("t"), 4s));
     Redlock first{cluster.uri("t"), options};
-    EXPECT_THAT(first.try_lock("{t}a", 1s).error().message(), HasSubstr("the tag is new"));
+    EXPECT_THAT(first.try_lock("{t}a", 1s).error().message(),
+                testing::ContainsRegex("the tag is new.* a backup"));
     EXPECT_GT(first.check()->nodes[0].quarantine, 0ms);
     EXPECT_TRUE(eventually(patience, [&] {
         return got(Redlock{cluster.uri("t"), options}.try_lock("{t}a", 1s));

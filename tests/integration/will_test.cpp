@@ -336,7 +336,7 @@ TEST_F(Wills, R63_a_will_stays_until_a_quorum_has_answered) {
     proxy.hang(1);
     EXPECT_THAT(
         outcome_of(execute_wills(cut_off, wills_.path())),
-        StartsWith("unreachable: no quorum confirmed the release of 'name' in '" + wills_.path().string()));
+        StartsWith("unreachable: could not confirm the release of 'name' in '" + wills_.path().string()));
     EXPECT_THAT(files(), SizeIs(1));
     proxy.resume(0);
     proxy.resume(1);

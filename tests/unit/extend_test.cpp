@@ -284,8 +284,7 @@ TEST(Extend, R10_says_why_it_cannot_be_extended_any_more) {
     for (std::size_t i = 0; i < 3; ++i) world.erase(i, "revoked");
     EXPECT_FALSE(revoked->extend(10s));
     EXPECT_FALSE(revoked->owns_lock());
-    EXPECT_NE(message_of(*revoked).find("a quorum of the nodes no longer has our lock on 'revoked'"),
-              std::string::npos)
+    EXPECT_NE(message_of(*revoked).find("Redis no longer has our lock on 'revoked'"), std::string::npos)
         << message_of(*revoked);
 }
 

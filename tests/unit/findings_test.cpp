@@ -234,7 +234,7 @@ TEST_F(Findings, Sentinel_nodes_get_a_failover_finding_that_explains_the_quarant
     options.restart_quarantine = 10s;
     EXPECT_EQ(only().code, Code::failover);
     EXPECT_EQ(only().severity, Severity::note);
-    EXPECT_EQ(only().what, "nodes are found through sentinels, and restart_quarantine is 10000 ms");
+    EXPECT_EQ(only().what, "sentinels choose the master, and restart_quarantine is 10000 ms");
     EXPECT_THAT(only().remedy, HasSubstr("longest ttl"));
     options.restart_quarantine = 0s;
     EXPECT_EQ(only().severity, Severity::warning);

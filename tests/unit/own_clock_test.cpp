@@ -70,10 +70,10 @@ class ClockOffset : public ::testing::Test {
 
 TEST_F(ClockOffset, a_client_that_is_a_minute_behind_is_warned_by_its_first_lock_and_by_check) {
     const std::string text =
-        "the wall clock of this machine is 60.0 s behind that of the nodes, more than half of "
+        "the wall clock of this machine is 60.0 s behind that of Redis, more than half of "
         "Options::fence_ttl (60.0 s): if clients' clocks differ by that whole time, fencing tokens can go "
         "backwards after a counter expires, and a fence then refuses the holder; synchronise the clocks of "
-        "this machine and the nodes (NTP), or raise Options::fence_ttl in all clients";
+        "this machine and Redis (NTP), or raise Options::fence_ttl in all clients";
     for (const std::size_t count : {1U, 3U, 5U}) {
         World locked{count};
         World checked{count};

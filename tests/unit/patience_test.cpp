@@ -93,9 +93,8 @@ TEST_F(Patient, R54_a_near_quorum_keeps_node_timeout_even_beside_a_far_node) {
     auto locks = connected_to(world, options);
     hang_all();
     EXPECT_EQ(time_to_fail(locks, {}), 50ms);
-    EXPECT_THAT(message,
-                HasSubstr("no quorum answered within 50 ms, and the best recent round trip is 0.20 ms: "
-                          "check the nodes, or raise Options::quorum_timeout"));
+    EXPECT_THAT(message, HasSubstr("no decision within 50 ms, and the best recent round trip is 0.20 ms: "
+                                   "check Redis and the network, or raise Options::quorum_timeout"));
 }
 
 TEST_F(Patient, R54_a_far_node_takes_the_place_of_a_near_one) {
@@ -280,7 +279,7 @@ TEST_F(Patient, a_timeout_names_the_round_trip_and_the_option_that_helps) {
     time_to_fail(locks, {});
     EXPECT_THAT(message, HasSubstr("or raise Options::quorum_timeout, and the ttl to ten times that"));
     EXPECT_EQ(time_to_fail(locks, {}), 220ms);
-    EXPECT_THAT(message, HasSubstr("check the nodes, which were silent before this call"));
+    EXPECT_THAT(message, HasSubstr(" s, so attempts fail early: check Redis and the network ["));
 }
 
 TEST_F(Patient, a_timeout_names_a_node_timeout_that_the_user_has_chosen) {

@@ -144,7 +144,7 @@ TEST(Renewer, R15_a_lock_that_expires_says_what_the_nodes_answered) {
     }
     const std::string text = lines->text();
     for (const char* part : {"it expired", "granted", "unreachable (connection refused)",
-                             "MISCONF the disk is full", "fix: check the nodes"})
+                             "MISCONF the disk is full", "fix: check Redis"})
         EXPECT_NE(text.find(part), std::string::npos) << text;
 }
 

@@ -137,8 +137,7 @@ TEST(LateQuorumLog, R68_says_it_once_unless_the_patience_is_constant) {
         }
         closed.get_future().wait();
         EXPECT_EQ(lines->size(), is_constant ? 0U : 1U);
-        EXPECT_THAT(*lines,
-                    testing::Each(testing::ContainsRegex("a quorum took [0-9]+ ms.*grown to 1000 ms")));
+        EXPECT_THAT(*lines, testing::Each(testing::ContainsRegex("Redis took [0-9]+ ms.*grown to 1000 ms")));
     }
 }
 

@@ -118,8 +118,8 @@ Replies classify(Nodes& nodes, const std::string& name) {
     Replies kinds = nodes.ask({nodes.size(), request_of(classify_key, name, nodes.options())});
     if (count_answers(kinds) >= nodes.quorum()) return kinds;
     say_failures(kinds, "could not be read");
-    throw std::runtime_error{joined(
-        {"nothing was deleted: only ", count_answers(kinds), " of ", nodes.size(), " nodes could be read"})};
+    throw std::runtime_error{
+        joined({"nothing was deleted: ", only(count_answers(kinds), nodes.size()), " could be read"})};
 }
 
 /// Forty hex digits on a minority, with no owner and no counter, may well be a cached SHA-1.
@@ -254,7 +254,7 @@ int break_lock(const Settings& settings, const std::string& name, bool is_confir
     const Inspection seen = nodes.inspect({name}).front();
     std::cout << description_of(
         name, seen, has_keys(seen) ? "" : line_on_permits(name, held_permits(nodes, nodes.quorum(), name)));
-    if (!has_keys(seen)) return leave_alone("no node that answered has " + quoted_name(name));
+    if (!has_keys(seen)) return leave_alone("found no key " + quoted_name(name));
     const bool is_foreign = any_is(kinds, "foreign") && count_of(kinds, "lock") < nodes.quorum();
     if (!is_forced && (is_foreign || may_be_cached_digest(seen))) {
         return leave_alone(quoted_name(name) +

@@ -137,7 +137,7 @@ void examine_clock_for_programs(redlock::CheckReport& report) {
          "they keep fencing counters for ten minutes, so their fencing tokens can go backwards if their "
          "clocks "
          "are more than five minutes off",
-         "synchronise the clocks of this machine and the nodes (NTP), or raise REDLOCK_FENCE_TTL"});
+         "synchronise the clocks of this machine and Redis (NTP), or raise REDLOCK_FENCE_TTL"});
 }
 
 Verdict verdict_on(redlock::Redlock& locks, const Settings& settings, const std::string& name,
@@ -157,7 +157,8 @@ Verdict verdict_on(redlock::Redlock& locks, const Settings& settings, const std:
         std::ranges::count(report.findings, Finding::Code::other_list, &Finding::code) > 0;
     summary = joined({has_other_list ? "another list of nodes is in use; " : "", voters, " of ",
                       report.nodes.size(), " nodes can vote",
-                      voters < quorum ? joined({", but a lock needs ", quorum}) : "", causes_in(report)});
+                      voters < quorum && quorum > 1 ? joined({", but a lock needs ", quorum}) : "",
+                      causes_in(report)});
     for (const std::string& code : accepted)
         summary += (code == accepted.front() ? "; accepted " : ", ") + code;
     return verdict;

@@ -85,13 +85,29 @@ std::optional<WallTime> held_since(const Inspection& seen) {
     return std::nullopt;
 }
 
+bool may_be_data(const Inspection& seen) {
+    if (seen.state == Inspection::State::held)
+        return seen.remaining == redlock::forever && seen.owner.empty() && seen.readers == 0;
+    const auto has_other_type = [](const auto& node) { return node.report.detail.starts_with("WRONGTYPE"); };
+    return static_cast<std::size_t>(std::ranges::count_if(seen.nodes, has_other_type)) >
+           seen.nodes.size() / 2;
+}
+
+std::string only(std::size_t count, std::size_t total) {
+    return count == 0 ? "no node" : joined({"only ", count, " of ", total, " nodes"});
+}
+
 std::string summary_of(const Inspection& seen) {
     if (seen.state == Inspection::State::available) return "available";
+    if (may_be_data(seen)) {
+        return seen.holder.empty() ? "blocked by a key that holds other data"
+                                   : "blocked by a key that has no ttl and may be your data";
+    }
     if (seen.state == Inspection::State::undecided) {
         const auto votes = [](const auto& node) { return node.report.vote == redlock::Vote::granted; };
         const auto voters = static_cast<std::size_t>(std::ranges::count_if(seen.nodes, votes));
         if (voters > seen.nodes.size() / 2) return "undecided: no quorum of the nodes agrees";
-        return joined({"undecided: only ", voters, " of ", seen.nodes.size(), " nodes can vote"});
+        return joined({"undecided: ", only(voters, seen.nodes.size()), " can vote"});
     }
     std::string text = "held by " + holder_of(seen);
     const std::string readers = reader_names("; read by ", seen);

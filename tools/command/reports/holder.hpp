@@ -62,6 +62,12 @@ template <class Seen>
 /// When the holder acquired the lock, by its own clock. Empty if the fencing counters do not show that.
 [[nodiscard]] std::optional<WallTime> held_since(const redlock::Inspection& seen);
 
+/// True if the key is not a string, or has neither a ttl nor an owner.
+[[nodiscard]] bool may_be_data(const redlock::Inspection& seen);
+
+/// "no node", or "only 1 of 3 nodes".
+[[nodiscard]] std::string only(std::size_t count, std::size_t total);
+
 /// One printable line: "held by app1:4711, for 29.6 s more, since 03:00:02 (5m12s ago)".
 [[nodiscard]] std::string summary_of(const redlock::Inspection& seen);
 

@@ -154,7 +154,7 @@ bool report_gaps(const Scan& scan, std::size_t quorum) {
     if (scan.has_denied_keys) say("some keys were left out: the user's key patterns (~) do not cover them");
     if (scanned >= quorum) return true;
     say(redlock::detail::joined(
-        {"the list is incomplete: only ", scanned, " of ", scan.nodes.size(), " nodes could be read"}));
+        {"the list is incomplete: ", only(scanned, scan.nodes.size()), " could be read"}));
     return false;
 }
 

@@ -178,8 +178,9 @@ std::map<std::string, std::string> states_of(const View& view) {
                                         placement_of(node), has_reason ? ": " + node.detail : ""});
     }
     for (const auto& [name, seen] : view.locks) {
+        const bool has_holder = !seen.holder.empty() && !may_be_data(seen);
         states[name] =
-            seen.holder.empty() ? summary_of(seen) : "held by " + holder_of(seen) + reader_names(": ", seen);
+            !has_holder ? summary_of(seen) : "held by " + holder_of(seen) + reader_names(": ", seen);
     }
     return states;
 }

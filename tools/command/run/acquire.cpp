@@ -112,7 +112,7 @@ LockResult wait_for_lock(redlock::Redlock& locks, const redlock::Resources& name
         options.wait -= std::chrono::ceil<std::chrono::milliseconds>(Clock::now() - start);
         if (options.wait <= 0ms) return lock;
     }
-    notices.add("waiting, but too few nodes can vote: " + lock.error().message());
+    notices.add("waiting, but no lock can be granted now: " + lock.error().message());
     options.wait_unreachable = 1min;
     return locks.lock(names, options);
 }
@@ -169,9 +169,18 @@ struct HolderReporter {
         return true;
     }
 
+    bool report_data(const std::string& name, const redlock::Inspection& seen) {
+        const std::string summary = summary_of(seen);
+        if (std::exchange(reported[name], summary) == summary) return true;
+        notices.add("'" + name + "' is " + summary + "; lock another name" +
+                    (seen.holder.empty() ? "" : ", or see redlock break if it is a stale lock"));
+        return true;
+    }
+
     /// Returns whether it found another client's key.
     bool report(const std::string& lead, const std::string& name) {
         const auto seen = locks.inspect(name);
+        if (seen && may_be_data(*seen)) return report_data(name, *seen);
         if (seen && seen->state == redlock::Inspection::State::undecided) return report_minority(name, *seen);
         if (!seen || seen->state != redlock::Inspection::State::held) return false;
         if (may_be_ours(*seen)) return false;
@@ -233,7 +242,7 @@ NoLock explain(const redlock::Failure& failure, const RunSettings& how, HolderRe
         notices.add("the user lacks a right (redlock check " + keys.front() +
                     " lists all): " + failure.message());
     } else {
-        notices.add((failure == errc::unreachable || failure.is_split() ? "no majority: " : "") +
+        notices.add((failure == errc::unreachable || failure.is_split() ? "cannot lock: " : "") +
                     failure.message());
     }
     // The last attempt of a wait may fall between two holders.

@@ -30,6 +30,8 @@ redlock::detail::Wording our_wording() {
         {"LockOptions::wait or wait_unreachable", "--node-timeout"},
         {"LockOptions::wait above the quarantine, or turn Options::watch_idle on",
          "--wait above the quarantine"},
+        {"a call outlasts the quarantine only if its LockOptions::wait and wait_unreachable are longer",
+         "redlock run waits for a quarantine as long as --wait allows, but at most a minute"},
         {"LockOptions::wait", "--wait"},
         {"Options::quorum_timeout", "--node-timeout"},
         {"Options::fencing = false, and no readers; or another service", "another service"},

@@ -88,15 +88,14 @@ class LogObserver : public Observer {
     }
     void on_renewal_late(const RenewalLateEvent& event) override {
         if (!is_due(Level::warning, {event.at, "a renewal was late", std::nullopt, {}})) return;
-        write(Level::warning,
-              {"the renewal of ", in_quotes(event.resources), " is late: ", in_ms(event.remaining),
-               " left; fix: check the nodes and their load, or raise the ttl"});
+        write(Level::warning, {"the renewal of ", in_quotes(event.resources),
+                               " is late: ", in_ms(event.remaining), " left; fix: ", renewal_remedy});
     }
     void on_lost(const LostEvent& event) override {
         const auto [cause, remedy] = words_for(event);
         write(event.reason == LostEvent::Reason::renew_limit ? Level::warning : Level::error,
               {"lost ", in_quotes(event.resources), " after ", in_ms(event.held_for), ": ", cause,
-               event.nodes.empty() ? "" : "; the nodes last answered", votes_in_words(event.nodes),
+               event.nodes.empty() ? "" : "; the last request got", votes_in_words(event.nodes),
                "; fix: ", remedy});
     }
     void on_released(const ReleasedEvent& event) override {
@@ -117,7 +116,7 @@ class LogObserver : public Observer {
         const Level level = is_free ? Level::debug : if_doubtful;
         if (!is_due(level, {event.at, "a release was not confirmed", event.failure, event.nodes})) return;
         write(level, {how, in_quotes(event.resources), " after ", in_ms(event.held_for),
-                      is_free ? "" : "; no quorum confirmed it, so it may last until its ttl ends",
+                      is_free ? "" : "; that is not confirmed, so it may last until its ttl ends",
                       votes_in_words(event.nodes)});
     }
     void on_not_covered(const NotCoveredEvent& event) override {
@@ -158,7 +157,7 @@ class LogObserver : public Observer {
     }
     void on_clock_jumped(const ClockJumpedEvent& event) override {
         write(Level::warning, {event.endpoint, ": ", event.detail,
-                               "; fix: run NTP on the nodes, and let it slew their clocks"});
+                               "; fix: run NTP wherever Redis runs, and let it slew the clock"});
     }
     void on_clock_offset(const ClockOffsetEvent& event) override { write(Level::warning, {event.detail}); }
     void on_other_list(const OtherListEvent& event) override {
@@ -166,7 +165,7 @@ class LogObserver : public Observer {
     }
     void on_patience_grown(const PatienceGrownEvent& event) override {
         write(Level::info,
-              {"a quorum took ", event.answered_after.count(), " ms to answer, so the patience has grown to ",
+              {"Redis took ", event.answered_after.count(), " ms to answer, so the patience has grown to ",
                event.patience.count(), " ms; set Options::quorum_timeout to keep it constant"});
     }
     void on_missed(const MissedEvent& event) override {
@@ -199,6 +198,8 @@ class LogObserver : public Observer {
         std::string_view end;
     };
 
+    static constexpr const char* renewal_remedy = "check Redis, its load and the network, or raise the ttl";
+
     [[nodiscard]] static Words words_for(Health state) noexcept {
         switch (state) {
             case Health::healthy: break;
@@ -213,13 +214,13 @@ class LogObserver : public Observer {
     /// Returns the cause and the remedy.
     [[nodiscard]] static std::pair<const char*, const char*> words_for(const LostEvent& event) noexcept {
         if (event.reason == LostEvent::Reason::revoked)
-            return {"a quorum of the nodes no longer has it", "look for restarts, evictions and deletions"};
+            return {"Redis no longer has it", "look for restarts, evictions and deletions"};
         if (event.reason == LostEvent::Reason::renew_limit) {
             return {"it was renewed up to its renew_limit",
                     "raise LockOptions::renew_limit; if a leader has outlasted its term, raise "
                     "LeaderOptions::stop_time"};
         }
-        if (!event.nodes.empty()) return {"it expired", "check the nodes and their load, or raise the ttl"};
+        if (!event.nodes.empty()) return {"it expired", renewal_remedy};
         return {"it expired",
                 "renew it, or raise the ttl; if you do renew it, look for a pause of the process"};
     }

@@ -51,14 +51,16 @@ REDLOCK_INLINE const std::error_category& error_category() noexcept { return det
 
 REDLOCK_INLINE void Failure::add_details(const std::vector<std::string>& words) {
     for (std::size_t i = 0; i < nodes_.size() && i < words.size(); ++i) {
-        if (nodes_[i].detail.empty()) nodes_[i].detail = words[i];
+        if (nodes_[i].detail.empty()) nodes_[i].detail = detail::printable(words[i]);
     }
 }
 
 REDLOCK_INLINE std::string Failure::message() const {
     std::string text{to_string(code_)};
     if (!what_.empty()) text.append(": ").append(what_);
-    if (is_split_) text.append(", split vote: no holder has a quorum");
+    if (is_split_)
+        text.append(nodes_.size() == 1 ? ", but it has just been freed"
+                                       : ", split vote: no holder has a quorum");
     if (code_ == errc::contended && !is_split_) text.append(detail::held_in_words(holder_remaining_));
     if (attempts_ > 1) text.append(detail::joined({", after ", attempts_, " attempts"}));
     if (!advice_.empty()) text.append("; ").append(advice_);

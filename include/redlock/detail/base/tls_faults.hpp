@@ -13,6 +13,8 @@ inline constexpr std::string_view plain_client = "it wants TLS: rediss://";
 /// A plain connection was closed.
 inline constexpr std::string_view silent_end = "is it exiting, or does it want TLS, rediss://?";
 inline constexpr std::string_view closed_in_handshake = "the node closed the connection in the TLS handshake";
+/// Follows a handshake that got no answer, if the server has answered this client before.
+inline constexpr std::string_view worked_before = ", although TLS has worked before";
 inline constexpr std::string_view other_name = "TLS: its certificate is not for ";
 inline constexpr std::string_view expired =
     "TLS: its certificate, or a CA certificate in its chain, has expired";

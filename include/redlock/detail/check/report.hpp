@@ -59,7 +59,8 @@ inline void examine_node_count(std::size_t count, std::vector<Finding>& findings
                             std::string{remedy}});
     };
     if (count == 1)
-        return found("there is one node", "if it is down, no lock can be acquired", "use three nodes");
+        return found("there is one node", "if it is down, no lock can be acquired",
+                     "nothing, unless locks must outlast its outages; then use three nodes");
     if (count % 2 == 1) return;
     found(joined({"there are ", count, " nodes"}), "they survive no more failures than one node fewer would",
           "use an odd number");

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <vector>
 
+#include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/nodes/objections.hpp"
@@ -27,9 +28,9 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
     status.latency = ballot.delivery.latency;
     status.unanswered = node.in_flight.others().count + node.in_flight.releases().count;
     status.pending_releases = node.pending_releases.load().count;
-    status.last_fault = node.last_fault;
+    status.last_fault = printable(node.last_fault);
     if (!node.is_up || node.is_duplicate) {
-        status.detail = ballot.text.empty() ? fault.text : ballot.text;
+        status.detail = printable(ballot.text.empty() ? fault.text : ballot.text);
         const Cause cause = ballot.text.empty() ? fault.cause : ballot.delivery.cause;
         if (cause == Cause::replica) status.role = NodeStatus::Role::replica;
         if (cause == Cause::sentinel) status.role = NodeStatus::Role::sentinel;

@@ -93,18 +93,26 @@ class Deadlines {
 
     /// Returns advice for the user if connected nodes were too slow for the round, or else an empty string.
     [[nodiscard]] std::string advice_on(const Round& round) const {
-        std::size_t answered = round.tally.answered();
+        const std::size_t answered = round.tally.answered();
         if (round.verdict() != Verdict::timed_out || !round.patience || answered >= quorum()) return {};
         if (round.allowance == Allowance::connections) return {};
+        constexpr std::string_view check = ": check Redis and the network";
+        Trips silences;  // before the round
         for (std::size_t i = 0; i < context_.size(); ++i) {
-            if (round.ballots[i].vote == Vote::timeout && nodes_[i].is_up) ++answered;
+            if (round.ballots[i].vote == Vote::timeout && nodes_[i].is_up)
+                silences.push_back(std::max(nodes_[i].in_flight.longest_wait(round.started), {}));
         }
-        if (answered < quorum()) return {};
+        if (answered + silences.size() < quorum()) return {};
+        sort_few(silences);
+        const std::chrono::nanoseconds silence = silences[quorum() - answered - 1];
         const std::chrono::nanoseconds waited = round.deadline - round.timed_from();
-        return joined({"no quorum answered within ",
-                       std::chrono::round<std::chrono::milliseconds>(waited).count(),
+        if (is_in_outage(round.limited_by, silence, waited)) {
+            return joined({"no answer for ", in_seconds(silence + waited), ", so attempts fail early", check,
+                           round.limited_by == LimitedBy::wait ? remedy_for(LimitedBy::wait) : ""});
+        }
+        return joined({"no decision within ", std::chrono::round<std::chrono::milliseconds>(waited).count(),
                        " ms, and the best recent round trip is ",
-                       in_ms(std::chrono::ceil<std::chrono::microseconds>(round_trip())), ": check the nodes",
+                       in_ms(std::chrono::ceil<std::chrono::microseconds>(round_trip())), check,
                        remedy_for(round.limited_by)});
     }
 
@@ -126,11 +134,19 @@ class Deadlines {
         return is_waiter ? LimitedBy::wait : LimitedBy::call;
     }
 
+    /// Returns true if the `silence` before a round says more than the short time that it has `waited`.
+    [[nodiscard]] bool is_in_outage(LimitedBy cause, std::chrono::nanoseconds silence,
+                                    std::chrono::nanoseconds waited) const noexcept {
+        if (cause == LimitedBy::outage || (cause == LimitedBy::wait && silence >= waited)) return true;
+        const auto longest = Patience{.uses_long_timeout = true}.for_quorum({}, options());
+        return silence >= longest && waited < longest;
+    }
+
     [[nodiscard]] static std::string_view remedy_for(LimitedBy cause) noexcept {
         switch (cause) {
-            case LimitedBy::call: break;
+            case LimitedBy::call:
+            case LimitedBy::outage: break;
             case LimitedBy::wait: return ", or raise LockOptions::wait or wait_unreachable";
-            case LimitedBy::outage: return ", which were silent before this call";
             case LimitedBy::node_timeout: return ", or raise Options::node_timeout";
             case LimitedBy::quorum_timeout: return ", or raise Options::quorum_timeout";
             case LimitedBy::ttl: return ", or raise the ttl, of which a round gets a tenth";

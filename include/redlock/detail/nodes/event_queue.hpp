@@ -18,6 +18,7 @@
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/detached.hpp"
 #include "redlock/detail/base/fork.hpp"
+#include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/ignore_exceptions.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/threads.hpp"
@@ -29,6 +30,15 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 [[nodiscard]] inline std::chrono::microseconds in_us(std::chrono::nanoseconds time) noexcept {
     return std::chrono::duration_cast<std::chrono::microseconds>(time);
+}
+
+/// Names and servers' errors may have any bytes. Nodes::reports() escapes the texts of its reports.
+template <class E>
+void escape_texts(E& event) {
+    if constexpr (requires { event.detail; }) event.detail = printable(event.detail);
+    if constexpr (requires { event.remedy; }) event.remedy = printable(event.remedy);
+    if constexpr (requires { event.path; }) event.path = printable(event.path);
+    if constexpr (requires { event.node.detail; }) event.node.detail = printable(event.node.detail);
 }
 
 /// Queues events for a separate thread, which calls the observer. Events arise inside the engine, where user
@@ -95,6 +105,7 @@ class EventQueue final : public Counted {
             Delivery delivery{typed};
             if constexpr (requires(E event) { event.detail; }) reword(wording_.get(), typed->value.detail);
             if constexpr (requires(E event) { event.remedy; }) reword(wording_.get(), typed->value.remedy);
+            escape_texts(typed->value);
             enqueue(std::move(delivery));
         } catch (const std::exception&) {
             const std::lock_guard lock{mutex_};

@@ -40,9 +40,8 @@ struct OtherList {
                        size == 1 ? " node" : " nodes", ", whose locks may last ", in_seconds(left), " more"});
     }
     [[nodiscard]] std::string_view consequence() const noexcept {
-        return allows_two_holders
-                   ? "a majority of each list can grant the same lock now"
-                   : "a majority of each list can grant the same lock if more of their servers run";
+        return allows_two_holders ? "both lists can grant the same lock now"
+                                  : "both lists can grant the same lock if more of their servers run";
     }
 };
 

@@ -20,7 +20,9 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
     switch (reason) {
         case Reason::restarted: break;
         case Reason::replaced: return "it became the master or restarted, and may have forgotten locks";
-        case Reason::new_slot: return "the tag is new or has a new master, which may lack locks";
+        case Reason::new_slot:
+            return "the tag is new, or its master has a new replication ID (from a failover, a restart, a "
+                   "backup, a first replica or the end of its backlog) and may lack locks";
         case Reason::promoted: return "it was a replica, and may have forgotten locks";
         case Reason::young_mark: return "it was empty, and may have replaced a server that had locks";
         case Reason::unidentified: return "it seems to have restarted, which the sentinels must confirm";

@@ -30,16 +30,15 @@ struct WrongClock {
 
     [[nodiscard]] std::string text() const {
         const std::string size = signed_time(offset).substr(1);  // in_seconds() overflows at 292 years
-        return joined(
-            {"the wall clock of this machine is ", size, offset.count() > 0 ? " behind" : " ahead of",
-             " that of the nodes, more than half of Options::fence_ttl (", in_seconds(fence_ttl), ")"});
+        return joined({"the wall clock of this machine is ", size,
+                       offset.count() > 0 ? " behind" : " ahead of",
+                       " that of Redis, more than half of Options::fence_ttl (", in_seconds(fence_ttl), ")"});
     }
     static constexpr std::string_view consequence =
         "if clients' clocks differ by that whole time, fencing tokens can go backwards after a counter "
         "expires, and a fence then refuses the holder";
     static constexpr std::string_view remedy =
-        "synchronise the clocks of this machine and the nodes (NTP), or raise Options::fence_ttl in all "
-        "clients";
+        "synchronise the clocks of this machine and Redis (NTP), or raise Options::fence_ttl in all clients";
 };
 
 /// Uses what each node's ClockWatch knows, and sends nothing. Driver only.

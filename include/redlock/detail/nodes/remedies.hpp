@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/tls_faults.hpp"
 #include "redlock/detail/base/uri.hpp"
 #include "redlock/detail/nodes/transport.hpp"
@@ -34,6 +35,8 @@ inline constexpr std::string_view loading_remedy = "wait until the server has lo
 inline constexpr std::string_view busy_remedy =
     "wait for the running script; SCRIPT KILL fails its client's call, and SHUTDOWN NOSAVE loses unsaved "
     "data";
+inline constexpr std::string_view few_replicas_remedy =
+    "start its replicas; a lower min-replicas-to-write lets a failover lose more writes and locks";
 inline constexpr std::string_view rewrite_remedy =
     "do not restart it before then; if the rewrite fails, read the server's log; see docs/operate/nodes.md";
 inline constexpr std::string_view silent_end_remedy =
@@ -119,6 +122,9 @@ inline constexpr std::string_view silent_end_remedy =
         Remedy{tls_fault::unknown_ca,
                "TlsOptions::ca_file: the file of the CA that signed the server's certificate"},
         Remedy{"TlsOptions::", "correct that option, or the file"},
+        Remedy{tls_fault::worked_before,
+               "check whether the server is down or frozen, or has too many clients, which it cannot report "
+               "over TLS: see maxclients and rejected_connections in INFO"},
         Remedy{tls_fault::closed_in_handshake,
                "the server may have too many clients, which it cannot report over TLS: see maxclients and "
                "rejected_connections in INFO; otherwise check its log, and that the URI has its tls-port"},
@@ -233,7 +239,7 @@ inline constexpr std::string_view replica_remedy =
 inline constexpr std::string_view sentinel_remedy =
     "use redis+sentinel:// with all sentinels and the master's name, or the host and port of a server";
 inline constexpr std::string_view cluster_mode_remedy =
-    "use redis+cluster://HOSTS/TAG, with another cluster for each node (docs/operate/clusters.md); or "
+    "use redis+cluster://HOSTS/TAG, with one URI for each cluster (docs/operate/clusters.md); or "
     "another server that is in no cluster";
 inline constexpr std::string_view slot_moving_remedy =
     "wait, and move slots in only one cluster at a time; if the move is stuck and all masters are up, "
@@ -250,9 +256,7 @@ inline constexpr std::string_view slot_moving_remedy =
         Remedy{"LOADING ", loading_remedy},
         Remedy{"OOM ", full_memory_remedy},
         Remedy{"MISCONF ", "free space on its disk, or correct the permissions of its directory"},
-        Remedy{
-            "NOREPLICAS ",
-            "start its replicas; a lower min-replicas-to-write lets a failover lose more writes and locks"},
+        Remedy{"NOREPLICAS ", few_replicas_remedy},
         Remedy{"BUSY ", busy_remedy},
         Remedy{"NOPERM ", rights_remedy},
         Remedy{"ACL failure in script", rights_remedy},
@@ -300,8 +304,10 @@ inline constexpr std::string_view slot_moving_remedy =
     };
     const bool is_cluster = is_cluster_uri(endpoint);
     const bool is_from_seeds = fault.cause == Cause::seeds;
-    if (has_code(fault.text, "READONLY") || has_code(fault.text, "MASTERDOWN") ||
-        is_cluster_error(fault.text))
+    // These errors are about the server's state, even if they end a login.
+    constexpr std::array states{"READONLY", "MASTERDOWN", "OOM", "MISCONF", "NOREPLICAS"};
+    const auto is_in = [&](const char* state) { return has_code(fault.text, state); };
+    if (any_of(states, is_in) || is_cluster_error(fault.text))
         return std::string{request_remedy(fault.text, endpoint)};
     if (const auto remedy = remedy_of_cause(fault, is_cluster); !remedy.empty()) return std::string{remedy};
     if (fault.vote == Vote::refused)

@@ -172,7 +172,7 @@ class ConnectAttempt {
 
     [[nodiscard]] std::string within(std::chrono::milliseconds limit) const {
         const Cause cause = cause_of_timeout();
-        if (cause == Cause::tls) return no_handshake_within(limit);
+        if (cause == Cause::tls) return no_handshake_within(limit, route_.memory->has_answered);
         const char* what = cause == Cause::credentials ? "credentials" : "connection";
         return joined({"no ", what, " within ", limit.count(), " ms"});
     }
@@ -349,6 +349,7 @@ class ConnectAttempt {
                 case ReplyReader::Next::malformed: return refuse(stream_->fault_of_malformed_reply());
                 case ReplyReader::Next::reply: break;
             }
+            route_.memory->has_answered = true;
             if (login_->is_over()) return refuse(unexpected_reply);
             switch (login_->take(*reply, stream_->out())) {
                 case Login::Outcome::in_progress: stream_->flush(); break;
@@ -369,6 +370,7 @@ class ConnectAttempt {
         }
         if (route_.discovery) search_.forgive();
         REDLOCK_ASSERT(stage_ == Stage::logging_in);
+        route_.memory->has_answered = true;  // if the login sends nothing, the TLS handshake counts
         stage_ = Stage::ready;
         return false;
     }
@@ -389,7 +391,8 @@ class ConnectAttempt {
     }
 
     void on_end() {
-        const std::string text = server_.port != 0 ? stream_->error_with_tls_hint() : stream_->error();
+        const std::string text =
+            server_.port != 0 ? stream_->error_with_tls_hint(route_.memory->has_answered) : stream_->error();
         const Fault fault = stream_->fault_at_end(text);
         hang_up(is_tls(fault.cause) ? fault : last_error_or(fault));
     }

@@ -33,6 +33,7 @@ struct NodeMemory final : Counted {
     /// A call of Options::credentials that is in progress, or that finished too late for its connect.
     typename System::CredentialsPtr credentials_call{};
     typename System::CredentialsPtr sentinel_credentials_call{};
+    bool has_answered = false;  ///< a server has replied to a login, so the URI is right about TLS
 };
 
 /// Credentials, and the option that supplies new ones.

@@ -189,9 +189,12 @@ class Stream {
         return tls_ && !first_byte_ ? tls_->session()->without_resumption() : nullptr;
     }
 
-    /// Returns error(), plus a hint if a plain stream ended without a byte: most TLS servers just hang up.
-    [[nodiscard]] std::string error_with_tls_hint() const {
-        if (tls_ || first_byte_) return error_;
+    /// Returns error(), plus a hint if a plain stream ended without a byte: most TLS servers just hang up. If
+    /// the server has answered an earlier stream, the URI is right about TLS.
+    [[nodiscard]] std::string error_with_tls_hint(bool has_answered) const {
+        if (has_answered && error_ == tls_fault::closed_in_handshake)
+            return joined({error_, tls_fault::worked_before});
+        if (has_answered || tls_ || first_byte_) return error_;
         return joined({error_, ", and said nothing: ", tls_fault::silent_end});
     }
 

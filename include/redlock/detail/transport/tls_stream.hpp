@@ -36,9 +36,11 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
     return session;
 }
 
-/// A server without TLS usually ignores the handshake, so the text suggests that cause.
-[[nodiscard]] inline std::string no_handshake_within(std::chrono::milliseconds limit) {
-    return joined({"no TLS handshake within ", limit.count(), " ms: ", tls_fault::plain_server});
+/// A server without TLS usually ignores the handshake, so the text suggests that cause, unless the server has
+/// answered before.
+[[nodiscard]] inline std::string no_handshake_within(std::chrono::milliseconds limit, bool has_answered) {
+    return joined({"no TLS handshake within ", limit.count(), has_answered ? " ms" : " ms: ",
+                   has_answered ? tls_fault::worked_before : tls_fault::plain_server});
 }
 
 /// Encrypts a ByteStream, which must outlive it. send() always accepts all bytes: plaintext is buffered until

@@ -68,7 +68,7 @@ class FailureTracker {
             holds = static_cast<bool>(own);
             return own ? own->valid_until() : queue.taken_until;
         });
-        const char* const why = is_silent ? "no quorum answered this process's other waiters for "
+        const char* const why = is_silent ? "this process's other waiters got no decision on "
                                 : holds   ? "this process itself holds "
                                           : "other callers in this process are waiting for ";
         Failure failure{is_silent ? errc::unreachable : errc::contended, why + describe(*waiter_.spec)};

@@ -77,7 +77,7 @@ class Execution {
             if (!will.contents.locks.empty() && !is_known_[i] &&
                 text_in(will.contents.header.nodes) != ours) {
                 will.refuse(
-                    "was written for other URIs, and too few of these nodes have a trace of its locks: "
+                    "was written for other URIs, and the given ones show too little trace of its locks: "
                     "use the holder's URIs, or delete it once its locks have expired");
             } else if (::unlink(will.path.c_str()) != 0 && errno != ENOENT) {
                 const int error = errno;
@@ -132,7 +132,7 @@ class Execution {
             if (ballot.vote == Vote::pending) ballot.vote = Vote::timeout;
         }
         will.failure = Failure{errc::unreachable,
-                               joined({"no quorum confirmed the release of ", in_quotes(item.lock->resource),
+                               joined({"could not confirm the release of ", in_quotes(item.lock->resource),
                                        " in ", path_in_quotes(will.path)}),
                                scheduler_.nodes().reports(ballots)};
     }

@@ -202,6 +202,7 @@ class Discovery {
         std::size_t late_replies = 0;  ///< replies still due to an abandoned query
         SteadyTime avoided_until{};    ///< set after a failure
         std::string fault{};           ///< cleared by the seed's next answer
+        bool has_answered = false;     ///< ever, so the URI is right about TLS
     };
 
     [[nodiscard]] SteadyTime now() const { return system_.now(); }
@@ -241,7 +242,7 @@ class Discovery {
     void on_timeout() {
         const auto share = std::chrono::duration_cast<std::chrono::milliseconds>(share_until_ - share_began_);
         const bool is_in_handshake = state_ == State::asking && stream()->is_in_handshake();
-        const std::string text = is_in_handshake ? no_handshake_within(share)
+        const std::string text = is_in_handshake ? no_handshake_within(share, current().has_answered)
                                                  : joined({"no answer within ", share.count(), " ms"});
         const Fault fault{Vote::timeout, text, is_in_handshake ? Cause::tls : Cause::other};
         const bool may_be_far = state_ == State::asking && !is_reused_ && current().addresses.left() == 0;
@@ -323,7 +324,8 @@ class Discovery {
         do {
             const Received::Kind received = stream()->receive();
             if (received == Received::Kind::nothing) break;
-            if (received == Received::Kind::end) return on_end(stream()->error_with_tls_hint());
+            if (received == Received::Kind::end)
+                return on_end(stream()->error_with_tls_hint(current().has_answered));
             if (!take_replies()) return;
         } while (stream()->may_hold_more());
         if (stream()->is_broken()) on_end("it closed the connection");
@@ -360,6 +362,7 @@ class Discovery {
                 if (!answer_without_endpoint()) leave_address(stream()->fault_of_malformed_reply());
                 return false;
             }
+            current().has_answered = true;
             if (current().late_replies > 0) {
                 --current().late_replies;
                 continue;
