@@ -272,6 +272,23 @@ TEST_F(TlsNodes, a_server_that_answers_in_tls_or_not_at_all) {
               "the node closed the connection in the TLS handshake");
 }
 
+TEST_F(TlsNodes, a_frozen_server_is_not_taken_for_a_plain_one_if_tls_has_worked) {
+    RedisServer server{with_tls()};
+    Options options = brisk();
+    options.tls = tls();
+    Redlock locks{server.tls_uri(), options};
+    warm_up(locks);
+    server.query({"CLIENT", "KILL", "TYPE", "normal"});
+    server.pause();
+    std::string report;
+    EXPECT_TRUE(eventually(patience, [&] {
+        report = to_string(locks.check().value());
+        return report.find("no TLS handshake") != std::string::npos;
+    })) << report;
+    EXPECT_NE(report.find("down or frozen"), std::string::npos) << report;
+    EXPECT_EQ(report.find("plain server"), std::string::npos) << report;
+}
+
 // Simulates a third-party TLS library that fails without giving a reason.
 TEST_F(TlsNodes, nothing_is_sent_in_plaintext_if_tls_cannot_start) {
     class Unable : public Tls {

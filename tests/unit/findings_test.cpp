@@ -111,6 +111,46 @@ TEST_F(Findings, Replicas_are_reported_unless_a_failover_to_them_is_noticed) {
     EXPECT_EQ(only().code, Code::failover) << "behind sentinels, the quarantine covers a failover";
 }
 
+TEST_F(Findings, The_remedy_for_a_replica_names_only_what_is_missing) {
+    using testing::Not;
+    nodes[0].replication = "role:master\r\nconnected_slaves:1\r\n";
+    EXPECT_THAT(only().remedy, HasSubstr("redis+sentinel:// and Options::restart_quarantine"));
+    options.restart_quarantine = 10s;
+    EXPECT_THAT(only().remedy, Not(HasSubstr("quarantine")));
+    options.restart_quarantine = 0s;
+    nodes[0].endpoint = "redis+sentinel://a/main";
+    EXPECT_EQ(report().findings.back().code, Code::replicated);
+    EXPECT_THAT(report().findings.back().remedy, Not(HasSubstr("redis+sentinel://")));
+}
+
+TEST_F(Findings, An_old_server_grants_locks_without_its_replicas) {
+    nodes[0].write_refusal = "NOREPLICAS Not enough good replicas to write.";
+    EXPECT_THAT(only().why, HasSubstr("it grants no locks"));
+    nodes[0].server = "redis_version:6.2.6\r\n";
+    EXPECT_EQ(only().code, Code::writes_refused);
+    EXPECT_EQ(only().severity, Severity::error);
+    EXPECT_THAT(only().why, HasSubstr("still grant locks"));
+}
+
+TEST_F(Findings, A_login_that_fails_for_the_state_of_the_server_gets_the_remedy_for_that) {
+    for (const char* endpoint : {"redis://a", "redis+cluster://a/tag"}) {
+        for (const char* error : {"BUSY x", "LOADING x", "OOM x", "MISCONF x", "NOREPLICAS x"}) {
+            nodes[0] = {endpoint, false, Vote::refused, error};
+            const Finding finding = report().findings.back();
+            EXPECT_EQ(finding.code, Code::login_refused);
+            EXPECT_EQ(finding.remedy, detail::request_remedy(error, endpoint)) << error;
+        }
+    }
+}
+
+TEST_F(Findings, The_late_answer_of_the_only_node_counts_until_quorum_timeout) {
+    nodes.resize(1);
+    nodes[0].latency = 80ms;
+    options.quorum_timeout = 1s;
+    EXPECT_EQ(report().findings.back().code, Code::slow);
+    EXPECT_THAT(report().findings.back().why, HasSubstr("fails after Options::quorum_timeout"));
+}
+
 TEST_F(Findings, A_write_error_reveals_problems_that_INFO_may_not) {
     const auto of_refusal = [&](const std::string& text) {
         nodes[0].write_refusal = text;

@@ -282,6 +282,21 @@ TEST_F(Patient, a_timeout_names_the_round_trip_and_the_option_that_helps) {
     EXPECT_THAT(message, HasSubstr(" s, so attempts fail early: check Redis and the network ["));
 }
 
+TEST_F(Patient, a_timeout_in_an_outage_names_the_outage_and_not_its_own_short_wait) {
+    options.quorum_timeout = 1s;
+    auto locks = connected_to(world, options);
+    hang_all();
+    EXPECT_EQ(time_to_fail(locks, {.ttl = 30s}), 1s);
+    EXPECT_THAT(message, HasSubstr("no decision within 1000 ms"));
+    EXPECT_EQ(time_to_fail(locks, {.ttl = 30s}), 50ms);
+    EXPECT_THAT(message, HasSubstr("no answer for 1.1 s"));
+    for (const LockOptions& how : {LockOptions{.ttl = 500ms}, LockOptions{.wait = 1500ms},
+                                   LockOptions{.wait = forever, .wait_unreachable = 1s}}) {
+        time_to_fail(locks, how);
+        EXPECT_THAT(message, testing::ContainsRegex("no answer for [0-9.]+ s, so attempts fail early"));
+    }
+}
+
 TEST_F(Patient, a_timeout_names_a_node_timeout_that_the_user_has_chosen) {
     options.node_timeout = 60ms;
     auto locks = connected_to(world, options);
