@@ -30,10 +30,10 @@ on 1 set text value
 on 1 hset hash field value
 expect 0 '^text: blocked by a key that has no ttl and may be your data' inspect text
 expect 0 'text blocked by a key that has no ttl' watch --count 1 text
-expect 1 "'text' is blocked by a key that has no ttl.*lock another name" run -n text true
+expect 1 "cannot lock 'text': blocked by a key that has no ttl.*lock another name" run -n text true
 never_said 'holds|held by'
 expect 1 '^hash: blocked by a key that holds other data' inspect hash
-expect 1 "'hash' is blocked by a key that holds other data; lock another name" run -n hash true
+expect 1 "cannot lock 'hash': blocked by a key that holds other data; lock another name" run -n hash true
 
 redis-cli -s "$directory/node1.sock" -r -1 -i 60 config set maxclients 1 >/dev/null &
 pids+=("$!")

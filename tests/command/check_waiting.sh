@@ -71,7 +71,7 @@ expect 1 'outer redlock run' run nested "$redlock" run -n nested true
 at_nodes set eternal value >/dev/null
 expect 0 'no ttl' run -n -E 0 eternal false
 start eternal.out run eternal true
-says eternal.out "'eternal' is blocked by a key that has no ttl"
+says eternal.out "waiting for 'eternal'.* no ttl"
 at_nodes del eternal >/dev/null
 ends_with 0
 

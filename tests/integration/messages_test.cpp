@@ -30,7 +30,7 @@ using testing::HasSubstr;
 using testing::Not;
 
 // Collects texts from any thread. As an observer, it adds the text fields of events.
-class Texts final : public Observer {
+class SaidTexts final : public Observer {
    public:
     void add(std::string_view text) {
         const std::lock_guard lock{mutex_};
@@ -94,7 +94,7 @@ struct OneNodeMessages : testing::Test {
         return locks.lock("renewed", {.ttl = 600ms, .wait = patience, .renew = true}).value();
     }
 
-    std::shared_ptr<Texts> said = std::make_shared<Texts>();
+    std::shared_ptr<SaidTexts> said = std::make_shared<SaidTexts>();
     Options options = production_options();
     RedisServer server{{.tcp = true}};
 };
@@ -209,7 +209,7 @@ struct EventTexts : testing::Test {
 
     const std::string escaped = R"(\x1b[2J'\xff)";
     const std::string raw = "\x1b[2J'\xff";
-    std::shared_ptr<Texts> texts = std::make_shared<Texts>();
+    std::shared_ptr<SaidTexts> texts = std::make_shared<SaidTexts>();
     Options options = patient();
 };
 

@@ -172,7 +172,8 @@ struct HolderReporter {
     bool report_data(const std::string& name, const redlock::Inspection& seen) {
         const std::string summary = summary_of(seen);
         if (std::exchange(reported[name], summary) == summary) return true;
-        notices.add("'" + name + "' is " + summary + "; lock another name" +
+        const std::string lead = pending.valid() ? "waiting for '" : "cannot lock '";
+        notices.add(lead + name + "': " + summary + "; lock another name" +
                     (seen.holder.empty() ? "" : ", or see redlock break if it is a stale lock"));
         return true;
     }
