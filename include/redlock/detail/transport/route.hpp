@@ -39,8 +39,8 @@ struct NodeMemory final : Counted {
 /// Credentials, and the option that supplies new ones.
 template <class System>
 struct CredentialsSource : KnownCredentials {
-    const CredentialsFunction* function;    ///< null if the credentials are those of the URI
-    typename System::CredentialsPtr& call;  ///< in the NodeMemory
+    const CredentialsFunction* function = nullptr;  ///< null if the credentials are those of the URI
+    typename System::CredentialsPtr& call;          ///< in the NodeMemory
 };
 
 /// Belongs to one Connection and outlives its connect attempts.
