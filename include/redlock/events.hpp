@@ -17,7 +17,8 @@
 namespace redlock { inline namespace REDLOCK_ABI {
 
 /// The base of all events. None contains a password, user name or Token; fencing tokens are not secret.
-/// In texts, control characters and invalid UTF-8 are escaped as \\xNN. Only `resources` has raw bytes.
+/// In texts, control characters and invalid UTF-8 are escaped as \\xNN. `resources` and `path` have raw
+/// bytes.
 struct Event {
     std::chrono::steady_clock::time_point at{};  ///< when it happened; delivery takes a few milliseconds
     const void* redlock = nullptr;               ///< identifies the Redlock, if several share an observer

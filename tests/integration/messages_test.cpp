@@ -239,7 +239,8 @@ TEST_F(EventTexts, escape_the_error_of_a_server) {
     EXPECT_EQ(fresh.nodes().front().detail, "MISCONF " + escaped);
 }
 
-TEST_F(EventTexts, escape_the_path_of_a_will) {
+// A program may open that path.
+TEST_F(EventTexts, leave_the_path_of_a_will_as_it_is) {
     const RedisServer server;
     const WillFolder wills;
     options.will = will_in(wills.path() / raw);
@@ -247,7 +248,7 @@ TEST_F(EventTexts, escape_the_path_of_a_will) {
     std::filesystem::remove_all(wills.path() / raw);
     EXPECT_TRUE(got(locks.try_lock("name", 1s)));
     EXPECT_TRUE(texts->gets("will "));
-    EXPECT_THAT(texts->with("will "), Contains(HasSubstr(escaped)));
+    EXPECT_THAT(texts->with("will "), Contains(HasSubstr(raw)));
 }
 
 }  // namespace

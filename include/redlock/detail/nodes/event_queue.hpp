@@ -37,7 +37,6 @@ template <class E>
 void escape_texts(E& event) {
     if constexpr (requires { event.detail; }) event.detail = printable(event.detail);
     if constexpr (requires { event.remedy; }) event.remedy = printable(event.remedy);
-    if constexpr (requires { event.path; }) event.path = printable(event.path);
     if constexpr (requires { event.node.detail; }) event.node.detail = printable(event.node.detail);
 }
 
