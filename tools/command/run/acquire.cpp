@@ -164,7 +164,7 @@ struct HolderReporter {
         }
         if (keys.empty()) return false;
         if (std::exchange(reported[name], keys) != keys && (is_verbose || lacks_ttl)) {
-            notices.add("no majority for '" + name + "'" + keys);
+            notices.add((seen.nodes.size() > 1 ? "no majority for '" : "cannot lock '") + name + "'" + keys);
         }
         return true;
     }

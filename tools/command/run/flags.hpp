@@ -29,7 +29,7 @@ The exit status is that of the command, or:
   1    another client holds the lock (see -E)
   123  the job was ended at --max-time
   124  the lock was lost, or had less than --stop-time left
-  125  redlock itself failed, or found no majority
+  125  redlock itself failed, or Redis could not grant the lock
   126  the command cannot be run
   127  the command was not found
 
