@@ -6,11 +6,11 @@ groups:
   # is new, or differs from the last one before the window. After a restart, even the same count is new.
   - name: redlock-library
     rules:
+      - record: redlock:calls
+        expr: sum by (job, instance) (redlock_calls_total)
+
       - record: redlock:restarted
-        expr: |
-          group by (job, instance) (
-            redlock_calls_total{outcome="granted"} < last_over_time(redlock_calls_total{outcome="granted"}[1d] offset 5m)
-          )
+        expr: redlock:calls < last_over_time(redlock:calls[1d] offset 5m)
 
       # After a loss, a program must stay up for a scrape. Otherwise its series are those of an orderly exit.
       - alert: RedlockLockLost

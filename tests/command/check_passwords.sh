@@ -124,7 +124,7 @@ explains 2 '2: .*not expanded' "A=$secret\nREDLOCK_PASSWORD=\$A"
 explains 3 '2: .*set twice' "REDLOCK_PASSWORD=$secret\nREDLOCK_PASSWORD=b"
 explains 3 '1: .*not text' "$secret\0"
 expect 3 'Is a directory' --password-file "$directory" check
-expect 2 'set --password-file or REDLOCK_PASSWORD' check
+expect 2 'give the password in --password-file or REDLOCK_PASSWORD' check
 
 # A hung node neither blocks the others nor looks like a wrong password.
 kill -STOP "${pids[2]}"

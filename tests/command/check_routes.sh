@@ -39,7 +39,7 @@ uses_node1 "redis+sentinel://127.0.0.1:$sentinel/main/3" 3 --quarantine 0
 redis-cli -p "$sentinel" acl setuser default '>of sentinel' >/dev/null
 echo 'of sentinel' >"$directory/of-sentinel"
 route=(--quarantine 0 --nodes "redis+sentinel://127.0.0.1:$sentinel/main")
-expect 2 'set --sentinel-password-file or REDLOCK_SENTINEL_PASSWORD$' "${route[@]}" check
+expect 2 'password in --sentinel-password-file or REDLOCK_SENTINEL_PASSWORD$' "${route[@]}" check
 expect 0 '' "${route[@]}" --sentinel-user default --sentinel-password-file "$directory/of-sentinel" list
 REDLOCK_SENTINEL_PASSWORD_FILE=$directory/of-sentinel expect 0 '' "${route[@]}" list
 REDLOCK_SENTINEL_PASSWORD=mistyped expect 2 'correct --sentinel-user and REDLOCK_SENTINEL_PASSWORD;' "${route[@]}" check

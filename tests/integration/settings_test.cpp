@@ -156,6 +156,7 @@ TEST_F(GivenSettings, name_a_bad_setting_and_never_a_secret) {
         {"host is not one host", {{"host", "hunter2@a"}}},
         {"host is not one host", {{"host", "hunter2,b"}}},
         {"host is not one host", {{"host", huge}}},
+        {"host is not one host", {{"host", "::1:26379"}}},
         {"host is not the path", {{"host", "/" + huge}}},
         {"host has a ':'", {{"host", "hunter2:1"}, {"port", "1"}}},
         {"port is not a number", {{"host", "a"}, {"port", "hunter2"}}},
@@ -191,7 +192,7 @@ TEST_F(GivenSettings, remedies_name_where_the_password_comes_from) {
     const std::string socket = server.socket_path();
     const std::string file = files.file("password");
     std::ofstream{file} << "wrong";
-    EXPECT_EQ(remedy_for(Settings::from({{"host", socket}})), "set the setting password");
+    EXPECT_EQ(remedy_for(Settings::from({{"host", socket}})), "give the password in the setting password");
     const auto names = [](const std::string& words) {
         return testing::AllOf(testing::HasSubstr(words), testing::Not(testing::HasSubstr("Options::")));
     };
@@ -206,7 +207,7 @@ TEST_F(GivenSettings, remedies_name_where_the_password_comes_from) {
     EXPECT_THAT(remedy_for({server.uri(), production_options()}), testing::HasSubstr("Options::credentials"));
 
     const Variables variables{{{"REDLOCK_NODES", server.uri()}}};
-    EXPECT_EQ(remedy_for(Settings::from_environment()), "set REDLOCK_PASSWORD");
+    EXPECT_EQ(remedy_for(Settings::from_environment()), "give the password in REDLOCK_PASSWORD");
     const Variables more{{{"REDLOCK_PASSWORD_FILE", file}}};
     EXPECT_THAT(remedy_for(Settings::from_environment()), names("REDLOCK_PASSWORD_FILE"));
 }
@@ -240,7 +241,7 @@ TEST(SentinelPassword, comes_from_its_variable_or_file_unless_the_uri_has_one) {
         settings.options.connect_timeout = patience;
         return first_remedy(Redlock{settings}.check().value());
     };
-    EXPECT_EQ(fault_with({}), "set REDLOCK_SENTINEL_PASSWORD");
+    EXPECT_EQ(fault_with({}), "give the sentinels' password in REDLOCK_SENTINEL_PASSWORD");
     EXPECT_EQ(fault_with({{"REDLOCK_SENTINEL_PASSWORD", "hunter1"}}), "");
     EXPECT_EQ(fault_with({{"REDLOCK_SENTINEL_PASSWORD", "'hunter1'\r"}}), "");
     EXPECT_EQ(fault_with({{"REDLOCK_SENTINEL_PASSWORD", "wrong"},
@@ -249,6 +250,10 @@ TEST(SentinelPassword, comes_from_its_variable_or_file_unless_the_uri_has_one) {
     EXPECT_THAT(fault_with({{"REDLOCK_SENTINEL_PASSWORD", "hunter1"},
                             {"REDLOCK_NODES", uri + "?sentinel_password=wrong"}}),
                 testing::HasSubstr("sentinel_password in the URI;"));
+    const std::string other =
+        "redis+sentinel://" + setup.sentinel(1).place() + "/main?sentinel_password=wrong";
+    EXPECT_THAT(fault_with({{"REDLOCK_SENTINEL_PASSWORD", "hunter1"}, {"REDLOCK_NODES", other + "," + uri}}),
+                testing::HasSubstr("unless the URI has"));
     std::ofstream{file} << "REDLOCK_PASSWORD=other\nREDLOCK_SENTINEL_PASSWORD=\"hunter1\"\r\n";
     EXPECT_EQ(fault_with({{"REDLOCK_SENTINEL_PASSWORD_FILE", file}}), "");
 }

@@ -2,6 +2,8 @@
 // The log of the recommended options sums up failed calls.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include <chrono>
 #include <memory>
@@ -105,6 +107,19 @@ TEST_F(RecommendedLog, writes_the_sum_before_the_recovery_and_the_next_outage_at
     EXPECT_THAT(written.lines(),
                 testing::ElementsAre(testing::HasSubstr("'name0'"), testing::HasSubstr("2 more times"),
                                      testing::HasSubstr("is up again"), testing::HasSubstr("'name0'")));
+}
+
+TEST_F(RecommendedLog, of_a_forked_child_counts_only_its_own_failures) {
+    fail(5, Vote::unreachable, "Connection refused");
+    const pid_t child = ::fork();
+    if (child == 0) {
+        fail(2, Vote::unreachable, "Connection refused");
+        log->on_closed({});
+        ::_exit(0);
+    }
+    ASSERT_EQ(::waitpid(child, nullptr, 0), child);
+    EXPECT_THAT(written.lines("'name0'"), testing::SizeIs(2));
+    EXPECT_THAT(written.lines(" more "), testing::ElementsAre(testing::HasSubstr(" 1 more time ")));
 }
 
 TEST_F(RecommendedLog, counts_each_call_of_a_real_quarantine_while_log_to_writes_them_all) {

@@ -129,6 +129,10 @@ CASES = [
                 'calls_total{outcome="unreachable"}': "CallsFailing", "events_missed_total": "EventsMissed"}, 5),
     *gap_cases({"node_clock_jumps_total": "ClockJumped"}, 60),
     *gap_cases({'runs_total{outcome="lock_lost"}': "JobLockLost", 'runs_total{outcome="error"}': "JobCannotStart"}, 60),
+    # A rare resource is first locked long after a restart, which does not make an old loss new.
+    ({'calls_total{resource="rare",outcome="granted"}': "7x9 stale _x49 1x30",
+      'calls_total{resource="often",outcome="granted"}': "100+10x9 0+10x80",
+      'losses_total{resource="often",reason="expired"}': "0x29 1x60"}, {31: "LockLost", 50: "", 62: ""}),
     # The gap is longer than the rule looks back.
     ({'losses_total{reason="expired"}': f"0x8 stale _x{DAY + 10} 1x20"}, {DAY + 20: "LockLost", DAY + 30: ""}),
     # A job's first run falls into a gap.

@@ -94,7 +94,7 @@ TEST_F(CheckedTls, A_refused_login_is_not_a_tls_failure) {
     ServerOptions guarded = with_tls();
     guarded.password = "secret";
     RedisServer server{guarded};
-    EXPECT_THAT(advice(server.tls_uri(), tls()), StartsWith("login_refused: give the user and the password"));
+    EXPECT_THAT(advice(server.tls_uri(), tls()), StartsWith("login_refused: give the password"));
 }
 
 TEST_F(CheckedTls, A_certificate_that_expires_soon) {

@@ -261,7 +261,7 @@ TEST_F(Findings, A_quarantine_is_an_error_if_it_prevents_a_quorum) {
     options.restart_quarantine = 10s;
     nodes[0].quarantine = {detail::Quarantine::Reason::restarted, 6200ms};
     EXPECT_EQ(only().severity, Severity::note);
-    EXPECT_EQ(only().what, "it restarted, and may have forgotten locks, for 6.2 s more");
+    EXPECT_EQ(only().what, "it restarted, and may have forgotten locks; its quarantine lasts 6.2 s more");
     nodes[1].quarantine = nodes[0].quarantine;
     const CheckReport all = report();
     ASSERT_EQ(all.findings.size(), 2U) << all;

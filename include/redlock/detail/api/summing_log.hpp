@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <mutex>
@@ -12,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/times.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
@@ -31,14 +33,18 @@ class SummingLog final : public LogObserver {
     static constexpr std::chrono::seconds period{10};
 
     explicit SummingLog(Log log) : LogObserver{std::move(log), Level::warning} {}
+    ~SummingLog() override {
+        if (State* const state = state_; state != nullptr && !state->fork_mark.is_forked()) delete state;
+    }
 
     /// The status serves as a timer, because no other event may follow the last failure.
     [[nodiscard]] bool wants_status() const noexcept override { return true; }
     void on_status(const StatusEvent& event) override {
-        const std::lock_guard lock{mutex_};
-        for (auto sum = sums_.begin(); sum != sums_.end();) {
+        auto& [mutex, sums, fork_mark] = of_this_process(state_);
+        const std::lock_guard lock{mutex};
+        for (auto sum = sums.begin(); sum != sums.end();) {
             const bool stays = event.at - sum->since < period || write_sum(*sum, event.at);
-            sum = stays ? sum + 1 : sums_.erase(sum);
+            sum = stays ? sum + 1 : sums.erase(sum);
         }
     }
 
@@ -60,20 +66,28 @@ class SummingLog final : public LogObserver {
         std::vector<NodeReport> last{};
     };
 
+    /// A forked child starts afresh, or it would report its parent's failures as its own.
+    struct State {
+        std::mutex mutex;
+        std::vector<Sum> sums;
+        ForkMark fork_mark;
+    };
+
     /// If the nodes' errors differ without end, the code alone counts as the cause.
     static constexpr std::size_t causes_max = 32;
 
     [[nodiscard]] bool admits(Level level, const Setback& setback) override {
         if (setback.code == errc::lost) return true;
-        const std::lock_guard lock{mutex_};
+        auto& [mutex, sums, fork_mark] = of_this_process(state_);
+        const std::lock_guard lock{mutex};
         std::string cause = cause_of(setback.nodes);
-        Sum* sum = find(setback, cause);
-        if (sum == nullptr && sums_.size() >= causes_max) {
+        Sum* sum = find(sums, setback, cause);
+        if (sum == nullptr && sums.size() >= causes_max) {
             cause.clear();
-            sum = find(setback, cause);
+            sum = find(sums, setback, cause);
         }
         if (sum == nullptr) {
-            sums_.push_back({level, setback.what, setback.code, std::move(cause), setback.at});
+            sums.push_back({level, setback.what, setback.code, std::move(cause), setback.at});
             return true;
         }
         ++sum->count;
@@ -81,8 +95,9 @@ class SummingLog final : public LogObserver {
         return false;
     }
 
-    [[nodiscard]] Sum* find(const Setback& setback, std::string_view cause) noexcept {
-        for (Sum& sum : sums_) {
+    [[nodiscard]] static Sum* find(std::vector<Sum>& sums, const Setback& setback,
+                                   std::string_view cause) noexcept {
+        for (Sum& sum : sums) {
             if (sum.what == setback.what && sum.code == setback.code && sum.cause == cause) return &sum;
         }
         return nullptr;
@@ -113,13 +128,13 @@ class SummingLog final : public LogObserver {
     }
 
     void write_all(Clock::time_point now) {
-        const std::lock_guard lock{mutex_};
-        for (Sum& sum : sums_) write_sum(sum, now);
-        sums_.clear();
+        auto& [mutex, sums, fork_mark] = of_this_process(state_);
+        const std::lock_guard lock{mutex};
+        for (Sum& sum : sums) write_sum(sum, now);
+        sums.clear();
     }
 
-    std::mutex mutex_;
-    std::vector<Sum> sums_;
+    std::atomic<State*> state_{nullptr};
 };
 
 }}}  // namespace redlock::detail

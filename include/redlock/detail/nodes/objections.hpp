@@ -39,7 +39,8 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 [[nodiscard]] inline std::string describe(const Quarantine& quarantine) {
     if (quarantine.left.count() <= 0) return std::string{words_for(quarantine.reason)};
-    return joined({words_for(quarantine.reason), ", for ", in_seconds(quarantine.left), " more"});
+    return joined(
+        {words_for(quarantine.reason), "; its quarantine lasts ", in_seconds(quarantine.left), " more"});
 }
 
 [[nodiscard]] inline std::string describe_jump(std::chrono::microseconds by, bool is_of_another_server) {

@@ -150,7 +150,7 @@ inline constexpr std::string_view silent_end_remedy =
         "remove sentinel_password in the URI or Options::sentinel_credentials: the sentinels have no "
         "password";
     constexpr std::array sentinel_remedies{
-        Remedy{"NOAUTH", "set sentinel_password in the URI or Options::sentinel_credentials"},
+        Remedy{"NOAUTH", "give sentinel_password in the URI or Options::sentinel_credentials"},
         Remedy{"WRONGPASS",
                "correct sentinel_user and sentinel_password in the URI or Options::sentinel_credentials; "
                "remove both if the sentinels have no password"},
@@ -160,7 +160,7 @@ inline constexpr std::string_view silent_end_remedy =
                "remove sentinel_user in the URI or Options::sentinel_credentials: these sentinels have no "
                "users"},
         Remedy{"protected mode",
-               "set a password on the sentinels, and set sentinel_password in the URI or "
+               "set a password on the sentinels, and give sentinel_password in the URI or "
                "Options::sentinel_credentials, but all their other clients then need it too; or "
                "protected-mode no, if a firewall keeps strangers out"},
         Remedy{"max number of clients",
@@ -174,7 +174,7 @@ inline constexpr std::string_view silent_end_remedy =
                           "correct the master's name, and the hosts and ports of the sentinels, in the URI");
     }
     constexpr std::array server_remedies{
-        Remedy{"NOAUTH", "set the password in the URI or Options::credentials"},
+        Remedy{"NOAUTH", "give the password in the URI or Options::credentials"},
         Remedy{"WRONGPASS",
                "correct the user and the password in the URI or Options::credentials; or create the user on "
                "this server: replicas do not get it, nor does a restart keep it unless you save it "
@@ -182,7 +182,7 @@ inline constexpr std::string_view silent_end_remedy =
         Remedy{"invalid password", "correct the password in the URI or Options::credentials"},
         Remedy{
             "protected mode",
-            "set a password on the server, and set the password in the URI or Options::credentials, but all "
+            "set a password on the server, and give the password in the URI or Options::credentials, but all "
             "its other clients then need it too; or protected-mode no, if a firewall keeps strangers out"},
         Remedy{
             "'auth'",

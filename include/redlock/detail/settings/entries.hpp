@@ -15,6 +15,7 @@
 
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/uri.hpp"
+#include "redlock/detail/platform/ip_address.hpp"
 #include "redlock/detail/platform/socket_path.hpp"
 #include "redlock/detail/settings/input.hpp"
 #include "redlock/detail/settings/node_list.hpp"
@@ -126,7 +127,8 @@ template <class Entries>
     }
     try {
         constexpr std::size_t longest = 300;  // a name has at most 253 bytes
-        if (address.size() <= longest && address.find_first_of("@/") == npos)
+        const bool has_stray_port = is_bare_ipv6 && !is_ip_address(host.text.substr(0, host.text.find('%')));
+        if (!has_stray_port && address.size() <= longest && address.find_first_of("@/") == npos)
             return {Endpoint{joined({uses_tls ? "rediss://" : "redis://", address, "/", db})}};
     } catch (const std::invalid_argument&) {  // its text speaks of a URI
     }

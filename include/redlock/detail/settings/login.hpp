@@ -224,13 +224,15 @@ template <class Locks>
 [[nodiscard]] std::string add_sentinel_credentials(Options& options, const Sources& sources,
                                                    const Endpoints& nodes, Wording::Phrases& phrases) {
     const auto has_sentinels = [](const Endpoint& node) { return !node.sentinels().empty(); };
-    const auto needs_login = [&](const Endpoint& node) {
-        return has_sentinels(node) && node.sentinel_password().empty();
-    };
+    const auto has_own = [](const Endpoint& node) { return !node.sentinel_password().empty(); };
+    const auto needs_login = [&](const Endpoint& node) { return has_sentinels(node) && !has_own(node); };
     if (std::ranges::none_of(nodes.list(), has_sentinels)) return {};
     const LoginSettings login{Party::sentinels, sources};
     if (std::ranges::any_of(nodes.list(), needs_login)) {
-        add_sentinel_phrases(phrases, names_of(login, sources));
+        LoginNames names = names_of(login, sources);
+        if (std::ranges::any_of(nodes.list(), has_own))
+            names.password += " (unless the URI has a sentinel_password)";
+        add_sentinel_phrases(phrases, names);
         return add_login<Locks>(options, sources, login);
     }
     phrases.push_back({"the URI or Options::sentinel_credentials", "the URI"});

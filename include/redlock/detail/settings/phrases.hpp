@@ -65,17 +65,18 @@ struct LoginNames {
 };
 
 inline void add_login_phrases(Wording::Phrases& phrases, const LoginNames& names) {
-    phrases.insert(phrases.end(),
-                   {
-                       {"the user and the password in the URI or Options::credentials",
-                        names.user + " and " + names.password},
-                       {"the user in the URI or Options::credentials", names.user},
-                       {"the password in the URI or Options::credentials", names.password},
-                       {"check Options::credentials: it is called with the node for each login, and must "
-                        "return within connect_timeout",
-                        joined({"check ", names.password,
-                                ", and that the server answers within Options::connect_timeout"})},
-                   });
+    phrases.insert(
+        phrases.end(),
+        {
+            {"the user and the password in the URI or Options::credentials",
+             names.user + " and " + names.password},
+            {"the user in the URI or Options::credentials", names.user},
+            {"the password in the URI or Options::credentials", "the password in " + names.password},
+            {"check Options::credentials: it is called with the node for each login, and must "
+             "return within connect_timeout",
+             joined({"check ", names.password,
+                     ", and that the server answers within Options::connect_timeout"})},
+        });
 }
 
 inline void add_sentinel_phrases(Wording::Phrases& phrases, const LoginNames& names) {
@@ -84,7 +85,8 @@ inline void add_sentinel_phrases(Wording::Phrases& phrases, const LoginNames& na
                        {"sentinel_user and sentinel_password in the URI or Options::sentinel_credentials",
                         names.user + " and " + names.password},
                        {"sentinel_user in the URI or Options::sentinel_credentials", names.user},
-                       {"sentinel_password in the URI or Options::sentinel_credentials", names.password},
+                       {"sentinel_password in the URI or Options::sentinel_credentials",
+                        "the sentinels' password in " + names.password},
                    });
 }
 
