@@ -189,19 +189,20 @@ class BackgroundThread final {
 
     /// Waits in the engine like any caller: for renewals and background tasks, or until the engine is idle.
     void wait_in_engine(std::unique_lock<std::mutex>& lock, std::optional<TimePoint> due, Role role) {
-        if (std::exchange(has_changed_, false)) {
-            has_unfinished_ = has_unfinished_ || role == Role::finisher;
-            return;
+        if (!has_changed_) {
+            due = first_of(due, stop_by_);
+            if (due) due = first_of(*due, engine_.now() + longest_wait);
+            Call call{role};
+            call.run_callback = [this](Callback& callback) { on_callback(callback); };
+            call_ = &call;
+            lock.unlock();
+            engine_.drive_or_park(call, due);
+            lock.lock();
+            call_ = nullptr;
         }
-        due = first_of(due, stop_by_);
-        if (due) due = first_of(*due, engine_.now() + longest_wait);
-        Call call{role};
-        call.run_callback = [this](Callback& callback) { on_callback(callback); };
-        call_ = &call;
-        lock.unlock();
-        engine_.drive_or_park(call, due);
-        lock.lock();
-        call_ = nullptr;
+        // A change may end the wait before this thread has driven, and nobody else would report the work
+        // again.
+        if (std::exchange(has_changed_, false) && role == Role::finisher) has_unfinished_ = true;
     }
 
     /// Takes the turn that request_turn_at() asked for. If another thread drives, that thread may not take a
