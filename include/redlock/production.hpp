@@ -25,6 +25,44 @@
 
 namespace redlock { inline namespace REDLOCK_ABI {
 
+namespace detail {
+
+/// See Settings::Entries.
+class SettingEntries {
+   public:
+    struct Entry {
+        template <detail::StringLike Name, detail::StringLike Value>
+        Entry(const Name& its_name, const Value& its_value)
+            : name{text_of(its_name)}, value{text_of(its_value)} {}
+        std::string name;
+        std::string value;
+    };
+
+    SettingEntries(std::initializer_list<Entry> entries) : list_{entries} {}
+    template <class Range>
+    requires requires(const Range& range) { Entry{std::begin(range)->first, std::begin(range)->second}; }
+    SettingEntries(const Range& pairs) {  // NOLINT(google-explicit-constructor)
+        for (const auto& pair : pairs) list_.emplace_back(pair.first, pair.second);
+    }
+
+    [[nodiscard]] const std::vector<Entry>& list() const noexcept { return list_; }
+
+   private:
+    template <class String>
+    [[nodiscard]] static std::string_view text_of(const String& text) {
+        if constexpr (detail::CString<String>) {
+            const char* const pointer = text;
+            return pointer != nullptr ? pointer : "";
+        } else {
+            return std::string_view{text};
+        }
+    }
+
+    std::vector<Entry> list_;
+};
+
+}  // namespace detail
+
 /// Returns the options that we recommend for production. You may change any field. Since 0.6.
 /// - `quorum_timeout` and `close_timeout` are 1 s, so that calls ride out a lost packet or a slow disk.
 /// - `fence_ttl` is ten minutes, so that unused names do not fill the nodes.
@@ -46,43 +84,10 @@ struct Settings {
     /// The type of openssl_tls().
     using MakeTls = std::function<std::shared_ptr<const Tls>(TlsOptions)>;
 
-    /// Names and values for from(): a brace list of pairs, or a range of pairs such as a std::map. It copies
-    /// the strings. Since 0.7.
-    class Entries {
-       public:
-        /// A name and its value. A null pointer, as from std::getenv(), counts as an empty string.
-        struct Entry {
-            template <detail::StringLike Name, detail::StringLike Value>
-            Entry(const Name& its_name, const Value& its_value)
-                : name{text_of(its_name)}, value{text_of(its_value)} {}
-            std::string name;
-            std::string value;
-        };
-
-        /// Take a brace list, or a range whose elements have a `first` and a `second`.
-        Entries(std::initializer_list<Entry> entries) : list_{entries} {}
-        template <class Range>
-        requires requires(const Range& range) { Entry{std::begin(range)->first, std::begin(range)->second}; }
-        Entries(const Range& pairs) {  // NOLINT(google-explicit-constructor)
-            for (const auto& pair : pairs) list_.emplace_back(pair.first, pair.second);
-        }
-
-        /// Returns the entries, in order.
-        [[nodiscard]] const std::vector<Entry>& list() const noexcept { return list_; }
-
-       private:
-        template <class String>
-        [[nodiscard]] static std::string_view text_of(const String& text) {
-            if constexpr (detail::CString<String>) {
-                const char* const pointer = text;
-                return pointer != nullptr ? pointer : "";
-            } else {
-                return std::string_view{text};
-            }
-        }
-
-        std::vector<Entry> list_;
-    };
+    /// Names and values for from(). It converts from a brace list of pairs of strings, or from a range of
+    /// pairs such as a std::map, and copies them. A null pointer, as from std::getenv(), counts as an empty
+    /// string. Since 0.7.
+    using Entries = detail::SettingEntries;
 
     /// Starts from production_options(), and reads the variables that the redlock command reads:
     /// - REDLOCK_NODES, or the file that REDLOCK_NODES_FILE names, or /etc/redlock/nodes;
@@ -119,8 +124,10 @@ struct Settings {
     [[nodiscard]] static Settings from(const Entries& entries, const MakeTls& make_tls = {});
 };
 
+namespace detail {
 template <>
-inline constexpr bool detail::is_settings<Settings> = true;
+inline constexpr bool is_settings<Settings> = true;
+}  // namespace detail
 
 }}  // namespace redlock
 
