@@ -3,8 +3,7 @@
 // includes this one.
 //
 //     redlock::Redlock locks{redlock::Settings::from_environment()};
-//     redlock::Redlock locks{redlock::Settings::from({{"host", host}, {"port", port}, {"password",
-//     password}})};
+//     redlock::Redlock locks{redlock::Settings::from({{"host", host}, {"password", password}})};
 #pragma once
 
 #include <functional>
@@ -75,8 +74,8 @@ class SettingEntries {
 /// data.
 [[nodiscard]] Options production_options();
 
-/// The nodes and the options of a Redlock: pass it to the constructor. You may change any field first. Since
-/// 0.6.
+/// The nodes and the options of a Redlock: pass it to the constructor. You may change any field first.
+/// Since 0.6.
 struct Settings {
     Endpoints nodes;  ///< the nodes of the Redlock
     Options options;  ///< its options
@@ -108,8 +107,8 @@ struct Settings {
 
     /// Like from_environment(), but your settings come first. Their names are those of the variables, in
     /// lower case and without REDLOCK_, and these six, which have no variable:
-    /// - `host`, `port` (6379) and `db` (0) name one server, in place of `nodes`. A host that begins with '/'
-    /// is a socket.
+    /// - `host`, `port` (6379) and `db` (0) name one server, in place of `nodes`. A host that begins
+    ///   with '/' is a socket.
     /// - `tls`: "yes" or "no". For "yes", pass `redlock::openssl_tls` too.
     /// - `owner`: see Options::owner.
     /// - `environment`: "no" keeps all variables and /etc/redlock/nodes out.
