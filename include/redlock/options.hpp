@@ -227,6 +227,10 @@ struct Options {
     /// Since 0.7.
     std::shared_ptr<const detail::Wording> wording{};
 
+    /// Ends a wait at once if Failure::is_login_refused(), unless a quorum has accepted this Redlock's login
+    /// before. So a wrong setting fails quickly, but calls wait while a password is changed. Since 0.7.
+    bool fail_on_wrong_login = false;
+
     /// Returns the default options. They are shared because a temporary makes g++ 12 warn at -O3.
     [[nodiscard]] static const Options& defaults();
 

@@ -83,6 +83,9 @@ struct Settings {
     /// The type of openssl_tls().
     using MakeTls = std::function<std::shared_ptr<const Tls>(TlsOptions)>;
 
+    /// Receives a line of the log, as for log_to(). Since 0.7.
+    using Log = std::function<void(Level level, std::string_view text)>;
+
     /// Names and values for from(). It converts from a brace list of pairs of strings, or from a range of
     /// pairs such as a std::map, and copies them. A null pointer, as from std::getenv(), counts as an empty
     /// string. Since 0.7.
@@ -117,10 +120,14 @@ struct Settings {
     /// `nodes_file`, no variable applies to the login or to TLS. Any other setting that is missing or empty
     /// falls back on its variable.
     ///
+    /// If you pass `log`, it gets the lines in place of standard error. It may run inside this call, and on a
+    /// thread of each Redlock with these options, even after that is destroyed.
+    ///
     /// Also throws std::invalid_argument for an unknown or repeated name, an empty address, `host`, `port` or
     /// `db` beside `nodes`, and a user without a password. Since 0.7.
     template <class = detail::Lazy>
-    [[nodiscard]] static Settings from(const Entries& entries, const MakeTls& make_tls = {});
+    [[nodiscard]] static Settings from(const Entries& entries, const MakeTls& make_tls = {},
+                                       const Log& log = {});
 };
 
 namespace detail {

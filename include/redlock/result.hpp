@@ -162,6 +162,10 @@ class Failure : public detail::printing::FailureBase {
     [[nodiscard]] bool is_split() const noexcept { return is_split_; }
     void set_split(bool is_split) noexcept { is_split_ = is_split; }
 
+    /// For errc::unreachable: true if so many nodes, or their sentinels, have refused the user or the
+    /// password that the others make no quorum. Since 0.7.
+    [[nodiscard]] bool is_login_refused() const noexcept;
+
     /// Sets the part of the message that says what to do. Since 0.4.
     void set_advice(std::string advice) noexcept { advice_ = std::move(advice); }
 

@@ -56,7 +56,7 @@ template class BasicRecursiveMutex<hiredis::Transport, LeaseClock>;
 template class BasicSharedMutex<hiredis::Transport, LeaseClock>;
 
 template Settings Settings::from_environment<>(const MakeTls&);
-template Settings Settings::from<>(const Entries&, const MakeTls&);
+template Settings Settings::from<>(const Entries&, const MakeTls&, const Log&);
 
 template Shards::Shards(const std::vector<Shard>&, const Options&);
 template struct detail::ShardsOverTags<Shards>;

@@ -2,17 +2,14 @@
 // Defines production_options() and the functions of Settings. Included at the end of production.hpp.
 #pragma once
 
-#include <fcntl.h>
-#include <unistd.h>
-
 #include <chrono>
 #include <memory>
 #include <stdexcept>
 #include <string>
-#include <string_view>
 #include <utility>
 
 #include "redlock/detail/api/binding.hpp"
+#include "redlock/detail/api/standard_error.hpp"
 #include "redlock/detail/api/summing_log.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/inline.hpp"
@@ -25,14 +22,6 @@ namespace redlock { inline namespace REDLOCK_ABI {
 
 namespace detail {
 
-/// Writes the line in one piece, and without stdio, for whose lock exit() would wait.
-inline void log_to_stderr(Level level, std::string_view text) {
-    // If standard error was closed, a node's socket may have its number. All ours are close-on-exec.
-    if (::fcntl(STDERR_FILENO, F_GETFD) != 0) return;
-    const std::string line = joined({"redlock: ", to_string(level), ": ", text, "\n"});
-    [[maybe_unused]] const auto written = ::write(STDERR_FILENO, line.data(), line.size());
-}
-
 inline std::shared_ptr<const Tls> refuse_tls(const TlsOptions& /*options*/) {
     throw std::invalid_argument{
         "a node uses TLS, so include <redlock/tls.hpp>, link redlock::tls, and pass redlock::openssl_tls to "
@@ -40,10 +29,12 @@ inline std::shared_ptr<const Tls> refuse_tls(const TlsOptions& /*options*/) {
 }
 
 template <class Locks>
-[[nodiscard]] Settings settings_from(const settings::Sources& sources, const Settings::MakeTls& make_tls) {
-    const auto warn = [](const std::string& text) { log_to_stderr(Level::warning, printable(text)); };
+[[nodiscard]] Settings settings_from(const settings::Sources& sources, const Settings::MakeTls& make_tls,
+                                     const Settings::Log& log) {
+    const auto warn = [log](const std::string& text) { log(Level::warning, printable(text)); };
     Settings found{settings::nodes_from(sources), production_options()};
     Options& options = found.options;
+    options.observer = std::make_shared<SummingLog>(log);
     if (const std::string why = sources.ignored_variable(); !why.empty()) warn(why);
     if (settings::Setting owner = sources["owner"]; owner.is_set()) options.owner = std::move(owner.text);
     auto hints = settings::add_settings<Locks>(options, sources, found.nodes, make_tls);
@@ -73,9 +64,10 @@ REDLOCK_INLINE Options production_options() {
 }
 
 template <class>
-Settings Settings::from(const Entries& entries, const MakeTls& make_tls) try {
+Settings Settings::from(const Entries& entries, const MakeTls& make_tls, const Log& log) try {
     return detail::settings_from<BasicRedlock<hiredis::Transport, LeaseClock>>(
-        detail::settings::sources_of(entries.list()), make_tls ? make_tls : detail::refuse_tls);
+        detail::settings::sources_of(entries.list()), make_tls ? make_tls : detail::refuse_tls,
+        log ? log : detail::log_to_stderr);
 } catch (const std::invalid_argument& error) {
     throw std::invalid_argument{"redlock: " + detail::printable(detail::words_for(error))};
 } catch (const std::runtime_error& error) {

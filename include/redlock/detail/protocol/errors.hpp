@@ -123,6 +123,18 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
     return error.starts_with("MOVED") || error.starts_with("ASK") || error.starts_with("CLUSTERDOWN");
 }
 
+/// Returns true if a node's fault has the reply to a wrong or missing password.
+[[nodiscard]] inline bool is_wrong_password(std::string_view fault) noexcept {
+    constexpr std::array replies{"WRONGPASS", "NOAUTH", "ERR invalid"};
+    return any_of(replies, [&](const char* reply) { return fault.find(reply) != std::string_view::npos; });
+}
+
+/// Returns true if a node's fault has the reply to a password for a server that has none.
+[[nodiscard]] inline bool is_needless_password(std::string_view fault) noexcept {
+    constexpr std::array replies{"ERR AUTH", "sent AUTH"};
+    return any_of(replies, [&](const char* reply) { return fault.find(reply) != std::string_view::npos; });
+}
+
 /// Some managed services forbid TIME in scripts. Their error names no command, so we add no_time_in_scripts.
 [[nodiscard]] inline bool is_forbidden_in_scripts(std::string_view error) noexcept {
     return error.find("not allowed from script") != std::string_view::npos;

@@ -51,10 +51,13 @@ inline void check_name(std::string_view name, std::size_t position) {
     throw std::invalid_argument{text};
 }
 
+inline constexpr auto parts_of_address =
+    std::to_array<std::string_view>({"nodes", "nodes_file", "host", "port", "db"});
+
 /// A missing part of an address must never lead to another server or database.
 inline void check_address(const Sources& sources) {
     const bool is_socket = sources["host"].text.starts_with('/');
-    for (const std::string_view name : {"nodes", "nodes_file", "host", "port", "db"}) {
+    for (const std::string_view name : parts_of_address) {
         if (sources.has(name) && is_blank(sources.raw(name).text) && !(name == "port" && is_socket))
             throw std::invalid_argument{sources.given_as(name) + " is empty"};
     }

@@ -21,6 +21,7 @@
 
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/wording.hpp"
+#include "redlock/detail/protocol/errors.hpp"
 #include "redlock/detail/settings/input.hpp"
 #include "redlock/detail/settings/passwords.hpp"
 #include "redlock/detail/settings/phrases.hpp"
@@ -36,9 +37,7 @@ enum class Party : std::uint8_t { nodes, sentinels };
 
 /// Returns true if the fault has that party's reply to a wrong or missing password.
 [[nodiscard]] inline bool is_refused_by(Party party, std::string_view fault) {
-    if (fault.starts_with("no sentinel") != (party == Party::sentinels)) return false;
-    return fault.find("WRONGPASS") != npos || fault.find("NOAUTH") != npos ||
-           fault.find("ERR invalid") != npos;
+    return fault.starts_with("no sentinel") == (party == Party::sentinels) && is_wrong_password(fault);
 }
 
 /// Says once what may be wrong with a password, if it is refused.
@@ -48,8 +47,9 @@ class LoginHint final : public Observer {
         std::string of_nodes;
         std::string of_sentinels;
     };
+    using Say = std::function<void(const std::string&)>;
 
-    LoginHint(Texts hints, void (*say)(const std::string&)) : hints_{std::move(hints)}, say_{say} {}
+    LoginHint(Texts hints, Say say) : hints_{std::move(hints)}, say_{std::move(say)} {}
 
     void on_node_down(const NodeEvent& event) override {
         if (is_due(hints_.of_nodes, Party::nodes, event))
@@ -65,7 +65,7 @@ class LoginHint final : public Observer {
     }
 
     const Texts hints_;
-    void (*const say_)(const std::string&);
+    const Say say_;
     std::array<std::atomic<bool>, 2> has_hinted_{};
 };
 

@@ -58,6 +58,14 @@ class FailureTracker {
                queues_.read(waiter_, [](const LocalQueue& queue) { return !queue.held; });
     }
 
+    /// See Options::fail_on_wrong_login. Driver only.
+    [[nodiscard]] bool finds_login_wrong() const {
+        if (!engine_.options().fail_on_wrong_login || !failure_ || !failure_->is_login_refused())
+            return false;
+        REDLOCK_ASSERT(engine_.is_driver());
+        return !engine_.nodes().has_been_let_in();
+    }
+
     /// Returns the failure of a call whose wait ends between attempts.
     [[nodiscard]] Failure reason(bool is_silent = false) const {
         const TimePoint now = engine_.now();

@@ -322,6 +322,7 @@ class Waiting {
         const auto made = wait.failures.attempts();
         if (!may_retry(retry, failure, made) || wait.failures.is_over(budget.attempts_end()))
             co_return failure;
+        if (wait.failures.finds_login_wrong()) co_return failure;
         // [15] A random delay desynchronises clients that try at the same time.
         std::optional<std::chrono::nanoseconds> delay;
         if (retry.decide) {
