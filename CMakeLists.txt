@@ -20,6 +20,8 @@ option(REDLOCK_BUILD_TOOLS "Build the redlock command" OFF)
 # Prebuilds redlock::compiled, which is static unless BUILD_SHARED_LIBS is set. Without this option, each project that
 # links the target compiles it.
 option(REDLOCK_BUILD_COMPILED "Build the compiled library too" OFF)
+# Prebuilds libredlock-c, shared and static. Without this option, each project that links redlock::c compiles it.
+option(REDLOCK_BUILD_C "Build the C library too" OFF)
 # redlock::tls supports rediss:// nodes and is the only target that needs OpenSSL. AUTO creates it if OpenSSL is found.
 set(REDLOCK_TLS
     AUTO
@@ -90,6 +92,10 @@ if(REDLOCK_BUILD_COMPILED)
                POSITION_INDEPENDENT_CODE ON)
 else()
   include(cmake/RedlockCompiled.cmake)
+endif()
+
+if(REDLOCK_BUILD_C)
+  include(cmake/RedlockCLibrary.cmake)
 endif()
 
 # redlock::module provides `import redlock;`. It needs the compiled library.

@@ -47,14 +47,14 @@ if(REDLOCK_SANITIZE)
   endif()
 endif()
 
-# The compiled library copies the flags. If it linked the target, we would have to export that too.
-if(TARGET redlock_compiled)
-  target_compile_options(redlock_compiled
-                         PRIVATE $<TARGET_PROPERTY:redlock_development,INTERFACE_COMPILE_OPTIONS>)
-  target_link_options(redlock_compiled PRIVATE
-                      $<TARGET_PROPERTY:redlock_development,INTERFACE_LINK_OPTIONS>)
-  set_target_properties(redlock_compiled PROPERTIES CXX_COMPILER_LAUNCHER "${CMAKE_CXX_COMPILER_LAUNCHER}")
-endif()
+# The libraries copy the flags. If they linked the target, we would have to export that too.
+foreach(library IN ITEMS redlock_compiled redlock_c_objects redlock_c)
+  if(TARGET ${library})
+    target_compile_options(${library} PRIVATE $<TARGET_PROPERTY:redlock_development,INTERFACE_COMPILE_OPTIONS>)
+    target_link_options(${library} PRIVATE $<TARGET_PROPERTY:redlock_development,INTERFACE_LINK_OPTIONS>)
+    set_target_properties(${library} PROPERTIES CXX_COMPILER_LAUNCHER "${CMAKE_CXX_COMPILER_LAUNCHER}")
+  endif()
+endforeach()
 
 # redlock_use(<target> [COMPILED]): links the header-only library and turns on our warnings. With COMPILED it links the
 # compiled library instead, if that is built, and also hiredis, which tests of the internal headers need.

@@ -7,7 +7,7 @@ string(APPEND line "Apache-2.0")
 
 set(patterns "")
 foreach(folder IN ITEMS bench cmake docs examples include src tests tools)
-  foreach(ending IN ITEMS hpp cpp sh py cmake in)
+  foreach(ending IN ITEMS h c hpp cpp sh py cmake in)
     list(APPEND patterns "${ROOT}/${folder}/*.${ending}")
   endforeach()
   list(APPEND patterns "${ROOT}/${folder}/CMakeLists.txt")

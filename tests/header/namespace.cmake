@@ -29,6 +29,7 @@ endfunction()
 
 set(wanted "namespace redlock { inline namespace REDLOCK_ABI {")
 file(GLOB_RECURSE headers RELATIVE "${ROOT}" "${ROOT}/*.hpp")
+list(REMOVE_ITEM headers cxx11.hpp) # it is written in C++11, and has its own version
 set(count 0)
 foreach(header IN LISTS headers)
   file(STRINGS "${ROOT}/${header}" lines REGEX "^namespace redlock")

@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Locks for C99, on one Redis or Valkey server or on a majority of several. Link redlock::c, or use
+ * `pkg-config redlock-c`. docs/guide/c.md has a whole program. Since 0.7.
+ *
+ *     const char* settings[] = {"host", host, "port", port, "password", password, NULL};
+ *     redlock_client* client;
+ *     redlock_lock* lock;
+ *     redlock_error error;
+ *
+ *     if (redlock_open(settings, NULL, NULL, &client, &error) != REDLOCK_OK) die(error.message);
+ *     if (redlock_acquire(client, "orders/42", 10000, 2000, REDLOCK_RENEW, &lock, &error) == REDLOCK_OK) {
+ *         pay(redlock_fencing_token(lock));
+ *         redlock_lock_free(lock);
+ *     }
+ *     redlock_close(client);
+ *
+ * Releases: later ones only add functions, settings, flags and codes. You need not recompile.
+ * Strings:  they end with NUL, and are copied. You free nothing but the two kinds of handle.
+ * NULL:     every function accepts a NULL handle. One that returns a code says that it is invalid.
+ * Threads:  any threads may use a handle at the same time, until one closes or frees it. No call is a
+ *           cancellation point. The library's own threads receive no signals.
+ * Signals:  a handler may call only redlock_shutdown().
+ * Forks:    a child must open its own client. Its calls on inherited handles fail as invalid. It may close
+ *           and free them, which releases nothing.
+ * Memory:   if it runs out, a call fails with REDLOCK_SYSTEM. If that happens while a thread runs the I/O or
+ *           waits for it, the process aborts, because other calls would be stranded. */
+#ifndef REDLOCK_C_H
+#define REDLOCK_C_H
+
+#include <stdint.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* The version of this interface, as major * 10000 + minor * 100 + patch. The minor version rises whenever a
+ * release adds to it. The macro describes this header, and the function the library that is running. */
+#define REDLOCK_C_VERSION 10000
+int redlock_version(void);
+
+/* Every other function that returns an int returns one of these codes. Treat an unknown one as a failure. */
+enum {
+    REDLOCK_OK = 0,
+    REDLOCK_CONTENDED = 1,        /* somebody else holds the lock */
+    REDLOCK_UNREACHABLE = 2,      /* the servers are down, late, refusing or in quarantine */
+    REDLOCK_TOO_SLOW = 3,         /* the lock was granted so late that no time was left */
+    REDLOCK_CANCELLED = 4,        /* see redlock_shutdown() */
+    REDLOCK_LOST = 5,             /* the lock has expired or is gone, so somebody else may have held it */
+    REDLOCK_UNKNOWN = 6,          /* no answer: the call may or may not have taken effect */
+    REDLOCK_INVALID_ARGUMENT = 7, /* this call can never succeed */
+    REDLOCK_SYSTEM = 100,         /* no memory, thread or descriptor is left, or a file cannot be read */
+    REDLOCK_LOGIN_REFUSED = 101   /* the user or the password is wrong or missing */
+};
+
+/* Each call overwrites this; pass NULL if the code is enough. The message is one line of UTF-8 without
+ * secrets, and is empty after a success. A longer one is cut and ends in "...". Its wording may change. */
+typedef struct redlock_error {
+    int code;
+    char message[1020];
+} redlock_error;
+
+typedef struct redlock_client redlock_client;
+typedef struct redlock_lock redlock_lock;
+
+/* Receives warnings and errors, such as a failed server or a lost lock. `priority` is that of syslog(3), and
+ * `line` has no newline. It runs on a thread of the library, or inside redlock_open(). Calls for one client
+ * never overlap. It must not call redlock_acquire(), and must return normally. */
+typedef void (*redlock_log_fn)(void* context, int priority, const char* line);
+
+/* Creates a client. Use one for the whole process. It connects on first use, and reconnects by itself.
+ *
+ * `settings` has names and values in turn, and then NULL. These are the usual ones:
+ *
+ *   host, port, db  one server; the defaults are 6379 and 0. A host that begins with '/' is a socket
+ *   nodes           in place of those three: URIs with commas between, also of Sentinel or a cluster
+ *   user, password  the login, taken literally. An empty password means none
+ *   quarantine      such as "30s": no new locks for that long after a server has restarted. Set it to your
+ *                   longest ttl, unless the servers have `appendfsync always` and never fail over
+ *   tls             "yes" encrypts the connection to `host`, if the library was built with TLS
+ *   owner           the holder's name, which other clients see; by default host:pid
+ *
+ * docs/guide/production.md lists the others, and the variables that apply if a setting is missing. If
+ * `settings` is NULL, all come from variables such as REDLOCK_NODES. A NULL value counts as empty. An unknown
+ * name is an error, and so is an empty or NULL part of the address.
+ *
+ * If `log` is NULL, the lines go to standard error. After a failure, *client is NULL. */
+int redlock_open(const char* const* settings, redlock_log_fn log, void* log_context, redlock_client** client,
+                 redlock_error* error);
+
+/* Makes redlock_acquire() fail with REDLOCK_CANCELLED, in calls that are waiting and in all later ones. Held
+ * locks are still renewed, and you can extend and release them. Never blocks, and is safe in a signal
+ * handler. */
+void redlock_shutdown(redlock_client* client);
+
+/* Frees the client. If other threads use it, call redlock_shutdown(), join them, and then close it. No signal
+ * handler may use it any longer either. Its locks stay valid, and are renewed, until you free them.
+ *
+ * Waits about a second at most for releases that are under way. It also waits for a log function that is
+ * running, so hold no mutex that the function needs. The function is not called afterwards. */
+void redlock_close(redlock_client* client);
+
+/* As `wait_ms`: wait until the lock is acquired, or until redlock_shutdown(). */
+#define REDLOCK_FOREVER INT64_MAX
+
+/* The flags of redlock_acquire(). */
+#define REDLOCK_RENEW 1U         /* renew the lock in the background, without a limit, until it is released */
+#define REDLOCK_IGNORE_CANCEL 2U /* redlock_shutdown() does not affect this call */
+
+/* Takes the lock `name`, which is its Redis key. So it excludes code that sets that key with SET NX PX. It is
+ * not recursive. A name has up to 65,536 bytes; on a cluster, it must contain the URI's hash tag.
+ *
+ * The lock expires after `ttl_ms`, unless it is renewed or extended. The ttl is from 3 ms to a year.
+ *
+ * The call keeps trying for `wait_ms`, whether the lock is held or the servers fail. The wait is from 0 to
+ * ten years, or REDLOCK_FOREVER. With 0 it tries once, which may take about two seconds if a server hangs.
+ * Until the servers have accepted this client's login once, REDLOCK_LOGIN_REFUSED ends the wait at once.
+ *
+ * After a failure, *lock is NULL. */
+int redlock_acquire(redlock_client* client, const char* name, int64_t ttl_ms, int64_t wait_ms, uint32_t flags,
+                    redlock_lock** lock, redlock_error* error);
+
+/* Returns how long you may still rely on the lock: 0 if it is lost, released or NULL. It asks no server and
+ * never blocks, so test it before each piece of work. */
+int64_t redlock_remaining_ms(const redlock_lock* lock);
+
+/* Returns the fencing token, or 0 for NULL. Each holder of a name gets a larger one. Send it with every
+ * write, and have your data store refuse smaller ones. */
+uint64_t redlock_fencing_token(const redlock_lock* lock);
+
+/* Makes the lock last `ttl_ms` from now. Blocks as one try does. After REDLOCK_LOST, stop your work. After
+ * REDLOCK_UNKNOWN or REDLOCK_SYSTEM, go by redlock_remaining_ms(). */
+int redlock_extend(redlock_lock* lock, int64_t ttl_ms, redlock_error* error);
+
+/* Releases the lock, and waits for the answer as one try does. Use it if you want to learn of REDLOCK_LOST.
+ * Whatever it returns, you do not hold the lock afterwards, and must still free the handle. */
+int redlock_unlock(redlock_lock* lock, redlock_error* error);
+
+/* Frees the handle. If the lock is still held, sends the release without waiting for the answer. The last
+ * lock of a closed client waits as redlock_close() does. */
+void redlock_lock_free(redlock_lock* lock);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

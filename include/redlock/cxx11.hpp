@@ -1,0 +1,299 @@
+// SPDX-License-Identifier: Apache-2.0
+// Scope guards over <redlock/c.h>, for C++11 and later. They need neither exceptions nor RTTI. Link
+// redlock::c, or use `pkg-config redlock-c`. c.h describes the settings, arguments and codes. Since 0.7.
+//
+//     redlock::cxx11::Client locks{{"host", host}, {"port", port}, {"password", password}};
+//     if (auto lock = locks.acquire("orders/42", seconds{10}, seconds{2})) pay(lock.fencing_token());
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
+#include <initializer_list>
+#include <iterator>
+#include <memory>
+#include <mutex>
+#include <new>
+#include <stdexcept>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "redlock/c.h"
+
+// Raise v1 if a class changes its layout. The namespace of version.hpp needs C++20.
+namespace redlock { namespace cxx11 { inline namespace v1 {
+
+/// As a wait: until the lock is acquired, or until Client::shutdown().
+constexpr std::chrono::milliseconds endless{REDLOCK_FOREVER};
+
+#pragma push_macro("forever")
+#undef forever
+/// The same as `endless`. Qt defines `forever` as a macro, so write `endless` in a Qt program.
+constexpr std::chrono::milliseconds forever = endless;
+#pragma pop_macro("forever")
+
+/// The outcome of a call. It is true after a success. Move-only.
+class Status {
+   public:
+    Status() noexcept = default;
+
+    /// Copies a code and a message. If no memory is left for the message, it says that instead.
+    Status(int its_code, const char* its_message) noexcept : code_{its_code} {
+        if (code_ == REDLOCK_OK) return;
+        const std::size_t size = std::strlen(its_message) + 1;
+        message_.reset(new (std::nothrow) char[size]);
+        if (message_) std::memcpy(message_.get(), its_message, size);
+    }
+
+    explicit operator bool() const noexcept { return code_ == REDLOCK_OK; }
+
+    /// Returns REDLOCK_OK, or another code of c.h.
+    int code() const noexcept { return code_; }
+
+    /// Returns one line without secrets, which is empty after a success.
+    const char* message() const noexcept {
+        if (message_) return message_.get();
+        return code_ == REDLOCK_OK ? "" : "out of memory";
+    }
+
+   private:
+    int code_ = REDLOCK_OK;
+    std::unique_ptr<char[]> message_;
+};
+
+/// A lock, or the reason why there is none. The end of its scope releases the lock, as redlock_lock_free()
+/// does. Move-only. Thread-safe, except for moving and destroying. It may outlive its Client.
+class Lock {
+   public:
+    /// Creates a Lock that holds nothing. Assign one to release a lock early.
+    Lock() noexcept = default;
+
+    /// Returns true while you may rely on the lock. A temporary is released at once, so you cannot test one.
+    explicit operator bool() const& noexcept { return remaining().count() > 0; }
+    explicit operator bool() const&& = delete;  // give it a name
+
+    /// Return the outcome of Client::acquire(), as a Status does.
+    int code() const noexcept { return acquired_.code(); }
+    const char* message() const noexcept { return acquired_.message(); }
+
+    /// These call redlock_remaining_ms() and redlock_fencing_token().
+    std::chrono::milliseconds remaining() const noexcept {
+        return std::chrono::milliseconds{redlock_remaining_ms(handle_.get())};
+    }
+    std::uint64_t fencing_token() const noexcept { return redlock_fencing_token(handle_.get()); }
+
+    /// Calls redlock_extend().
+    __attribute__((warn_unused_result)) Status extend(std::chrono::milliseconds ttl) noexcept {
+        redlock_error error;
+        return Status{redlock_extend(handle_.get(), ttl.count(), &error), error.message};
+    }
+
+    /// Calls redlock_unlock().
+    Status unlock() noexcept {
+        redlock_error error;
+        return Status{redlock_unlock(handle_.get(), &error), error.message};
+    }
+
+   private:
+    friend class Client;
+
+    struct Free {
+        void operator()(redlock_lock* handle) const noexcept { redlock_lock_free(handle); }
+    };
+
+    Lock(redlock_lock* handle, Status acquired) noexcept : handle_{handle}, acquired_{std::move(acquired)} {}
+
+    std::unique_ptr<redlock_lock, Free> handle_;
+    Status acquired_;
+};
+
+/// A name and a value for redlock_open(). A null pointer, as from std::getenv(), counts as an empty string.
+class Setting {
+   public:
+    template <class Name, class Value>
+    Setting(const Name& name, const Value& value) : name_{text_of(name)}, value_{text_of(value)} {}
+    template <class Name, class Value>
+    Setting(const std::pair<Name, Value>& pair)  // NOLINT(google-explicit-constructor)
+        : Setting{pair.first, pair.second} {}
+
+   private:
+    friend class Client;
+
+    static std::string text_of(const char* text) { return text != nullptr ? text : ""; }
+    template <class String>
+    static auto text_of(const String& text) -> decltype(std::string(text.data(), text.size())) {
+        return std::string(text.data(), text.size());
+    }
+
+    std::string name_;
+    std::string value_;
+};
+
+/// Use one for the whole process. Move-only. Thread-safe, except for moving and destroying. Its destructor
+/// calls redlock_close().
+class Client {
+   public:
+    /// These call redlock_open(): with the variables alone, with a brace list, or with a range of pairs such
+    /// as a std::map. Test the Client afterwards.
+    Client() : Client(std::initializer_list<Setting>{}) {}
+    Client(std::initializer_list<Setting> settings, redlock_log_fn log = nullptr, void* context = nullptr) {
+        open(settings, log, context);
+    }
+    template <class Range, class = decltype(Setting(*std::begin(std::declval<const Range&>())))>
+    explicit Client(const Range& settings, redlock_log_fn log = nullptr, void* context = nullptr) {
+        open(std::vector<Setting>(std::begin(settings), std::end(settings)), log, context);
+    }
+
+    /// Returns false if a setting is bad. Every acquire() then fails for the same reason.
+    explicit operator bool() const noexcept { return handle_ != nullptr; }
+
+    /// Return the outcome of the constructor, as a Status does.
+    int code() const noexcept { return opened_.code(); }
+    const char* message() const noexcept { return opened_.message(); }
+
+    /// These call redlock_acquire(). `flags` may have REDLOCK_RENEW and REDLOCK_IGNORE_CANCEL.
+    __attribute__((warn_unused_result)) Lock acquire(const char* name, std::chrono::milliseconds ttl,
+                                                     std::chrono::milliseconds wait = {},
+                                                     std::uint32_t flags = 0) noexcept {
+        if (!opened_) return Lock{nullptr, Status{code(), message()}};
+        redlock_lock* lock = nullptr;
+        redlock_error error;
+        redlock_acquire(handle_.get(), name, ttl.count(), wait.count(), flags, &lock, &error);
+        return Lock{lock, Status{error.code, error.message}};
+    }
+    __attribute__((warn_unused_result)) Lock acquire(const std::string& name, std::chrono::milliseconds ttl,
+                                                     std::chrono::milliseconds wait = {},
+                                                     std::uint32_t flags = 0) noexcept {
+        if (!has_nul(name)) return acquire(name.c_str(), ttl, wait, flags);
+        return Lock{nullptr, Status{REDLOCK_INVALID_ARGUMENT, "invalid_argument: the name has a NUL byte"}};
+    }
+
+    /// Calls redlock_shutdown(), so it is safe in a signal handler.
+    void shutdown() noexcept { redlock_shutdown(handle_.get()); }
+
+   private:
+    struct Close {
+        void operator()(redlock_client* handle) const noexcept { redlock_close(handle); }
+    };
+
+    /// C would cut the text there, and so use another lock or password.
+    static bool has_nul(const std::string& text) noexcept { return text.find('\0') != std::string::npos; }
+
+    template <class Settings>
+    void open(const Settings& settings, redlock_log_fn log, void* context) {
+        std::vector<const char*> list;
+        for (const Setting& setting : settings) {
+            if (has_nul(setting.name_) || has_nul(setting.value_)) {
+                const std::string number = std::to_string(list.size() / 2 + 1);
+                opened_ = {REDLOCK_INVALID_ARGUMENT,
+                           ("setting number " + number + " has a NUL byte").c_str()};
+                return;
+            }
+            list.push_back(setting.name_.c_str());
+            list.push_back(setting.value_.c_str());
+        }
+        list.push_back(nullptr);
+        redlock_client* client = nullptr;
+        redlock_error error;
+        opened_ = {redlock_open(list.data(), log, context, &client, &error), error.message};
+        handle_.reset(client);
+    }
+
+    std::unique_ptr<redlock_client, Close> handle_;
+    Status opened_;
+};
+
+/// Thrown by a Mutex that can never be locked.
+class __attribute__((visibility("default"))) Error : public std::runtime_error {
+   public:
+    Error(int its_code, const char* message)
+        : std::runtime_error{std::string{"redlock: "} + message}, code_{its_code} {}
+
+    /// Returns a code of c.h.
+    int code() const noexcept { return code_; }
+
+   private:
+    int code_;
+};
+
+// A program may have files of both kinds, and each must get its own Mutex.
+#ifdef __cpp_exceptions
+inline namespace throwing {
+#else
+inline namespace aborting {
+#endif
+
+/// A distributed mutex for std::lock_guard and std::unique_lock. It is renewed while it is locked, and is as
+/// thread-safe as a std::mutex. It is not recursive. The Client must outlive it and must not be moved.
+class Mutex {
+   public:
+    Mutex(Client& locks, std::string name, std::chrono::milliseconds ttl = std::chrono::seconds{10})
+        : locks_(locks), name_{std::move(name)}, ttl_{ttl} {}
+
+    /// Waits without a limit, also through an outage and after Client::shutdown(). If a wait must end, use
+    /// Client::acquire(). Throws Error for a bad setting, name or ttl, for a login that has never worked, for
+    /// REDLOCK_SYSTEM, and if this thread holds the mutex. Without exceptions, it prints that and aborts.
+    void lock() {
+        if (is_held_here()) fail(REDLOCK_INVALID_ARGUMENT, "this thread already holds the mutex");
+        std::unique_lock<std::mutex> turn{threads_};
+        if (!enter(turn, endless, REDLOCK_IGNORE_CANCEL)) fail(held_.code(), held_.message());
+    }
+
+    /// Tries once. Returns false if the lock is held or the servers fail, and after Client::shutdown(); to
+    /// learn which, use Client::acquire(). Fails as lock() does for a bad setting, name or ttl.
+    __attribute__((warn_unused_result)) bool try_lock() {
+        if (is_held_here()) return false;
+        std::unique_lock<std::mutex> turn{threads_, std::try_to_lock};
+        if (!turn) return false;
+        if (enter(turn, std::chrono::milliseconds{0}, 0)) return true;
+        if (!locks_ || held_.code() == REDLOCK_INVALID_ARGUMENT) fail(held_.code(), held_.message());
+        return false;
+    }
+
+    /// Releases the lock as the destructor of a Lock does. Only the thread that locked the mutex may call it.
+    void unlock() noexcept {
+        held_ = Lock{};
+        holder_ = std::thread::id{};
+        threads_.unlock();
+    }
+
+    /// Returns the held lock, for its fencing token and to see whether it is lost. Valid only while locked.
+    const Lock& held() const noexcept { return held_; }
+
+   private:
+    [[noreturn]] static void fail(int code, const char* message) {
+#ifdef __cpp_exceptions
+        throw Error{code, message};
+#else
+        std::fprintf(stderr, "redlock: %s (code %d)\n", message, code);
+        std::abort();
+#endif
+    }
+
+    bool is_held_here() const noexcept { return holder_.load() == std::this_thread::get_id(); }
+
+    bool enter(std::unique_lock<std::mutex>& turn, std::chrono::milliseconds wait,
+               std::uint32_t flags) noexcept {
+        held_ = locks_.acquire(name_, ttl_, wait, flags | REDLOCK_RENEW);
+        if (held_.code() != REDLOCK_OK) return false;
+        holder_ = std::this_thread::get_id();
+        turn.release();
+        return true;
+    }
+
+    Client& locks_;
+    const std::string name_;
+    const std::chrono::milliseconds ttl_;
+    std::mutex threads_;  ///< keeps other threads away from held_, even if the lock is lost
+    std::atomic<std::thread::id> holder_{std::thread::id{}};
+    Lock held_;
+};
+
+}  // namespace throwing or aborting
+
+}}}  // namespace redlock::cxx11
