@@ -11,29 +11,53 @@ set_target_properties(
              POSITION_INDEPENDENT_CODE ON)
 target_link_libraries(redlock_c_objects PRIVATE redlock)
 set(objects $<TARGET_OBJECTS:redlock_c_objects>)
-set(libraries hiredis::hiredis Threads::Threads)
-if(TARGET redlock::tls)
-  target_compile_definitions(redlock_c_objects PRIVATE REDLOCK_C_TLS)
-  target_link_libraries(redlock_c_objects PRIVATE redlock::tls)
-  list(APPEND libraries OpenSSL::SSL OpenSSL::Crypto)
-endif()
 if(TARGET redlock_compiled) # saves compiling the library again
   target_compile_definitions(redlock_c_objects PRIVATE REDLOCK_COMPILED)
   list(APPEND objects $<TARGET_OBJECTS:redlock_compiled>)
 endif()
 
 add_library(redlock_c SHARED ${objects})
-add_library(redlock::c ALIAS redlock_c)
 add_library(redlock_c_static STATIC ${objects})
-add_library(redlock::c_static ALIAS redlock_c_static)
-foreach(target IN ITEMS redlock_c redlock_c_static)
-  target_include_directories(${target} INTERFACE "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>"
-                                                 "$<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>")
-  target_link_libraries(${target} PRIVATE ${libraries})
-  set_target_properties(${target} PROPERTIES OUTPUT_NAME redlock-c LINKER_LANGUAGE CXX)
+foreach(name IN ITEMS c c_static)
+  add_library(redlock::${name} ALIAS redlock_${name})
+  target_include_directories(redlock_${name} INTERFACE "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>"
+                                                       "$<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>")
+  target_link_libraries(redlock_${name} PRIVATE hiredis::hiredis Threads::Threads)
+  set_target_properties(redlock_${name} PROPERTIES EXPORT_NAME ${name} OUTPUT_NAME redlock-c LINKER_LANGUAGE CXX)
 endforeach()
 
-set(exports "${PROJECT_BINARY_DIR}/redlock-c.map")
-file(CONFIGURE OUTPUT "${exports}" CONTENT "{ global: redlock_*; local: *; };\n")
-target_link_options(redlock_c PRIVATE "LINKER:--version-script=${exports}" LINKER:-z,nodelete)
-set_target_properties(redlock_c PROPERTIES SOVERSION 1)
+set(redlock_c_has_tls FALSE)
+if(TARGET redlock::tls)
+  set(redlock_c_has_tls TRUE)
+  target_compile_definitions(redlock_c_objects PRIVATE REDLOCK_C_TLS)
+  target_link_libraries(redlock_c_objects PRIVATE redlock::tls)
+  target_link_libraries(redlock_c PRIVATE OpenSSL::SSL OpenSSL::Crypto)
+  # find_package(redlock) looks for OpenSSL only if a project asks for the component tls.
+  target_link_libraries(redlock_c_static PRIVATE "$<IF:$<TARGET_EXISTS:OpenSSL::SSL>,OpenSSL::SSL,ssl>"
+                                                 "$<IF:$<TARGET_EXISTS:OpenSSL::Crypto>,OpenSSL::Crypto,crypto>")
+endif()
+
+# A C compiler does not link the C++ runtime, and CMake adds it only in a project that enables CXX.
+set(redlock_cxx_runtime ${CMAKE_CXX_IMPLICIT_LINK_LIBRARIES})
+list(FILTER redlock_cxx_runtime INCLUDE REGEX "^((std)?c[+][+][a-z]*|m)$")
+foreach(library IN LISTS redlock_cxx_runtime)
+  target_link_libraries(redlock_c_static PRIVATE "$<$<NOT:$<LINK_LANGUAGE:CXX>>:-l${library}>")
+endforeach()
+
+# The shared library exports only the functions of c.h. Hidden visibility leaves the standard library's templates.
+set(header "${PROJECT_SOURCE_DIR}/include/redlock/c.h")
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${header}")
+file(STRINGS "${header}" declarations REGEX "^[a-z][^(]*[ *]redlock_[a-z0-9_]+[(]")
+string(REGEX MATCHALL "redlock_[a-z0-9_]+[(]" functions "${declarations}")
+set(exports "${PROJECT_BINARY_DIR}/redlock-c.exports")
+# Its threads may outlive their client, so dlclose() must not unload it. macOS never unloads a library that has
+# thread-local variables, as ours does.
+if(APPLE)
+  string(REGEX REPLACE "([a-z0-9_]+)[(];?" "_\\1\n" text "${functions}")
+  target_link_options(redlock_c PRIVATE "LINKER:-exported_symbols_list,${exports}")
+else()
+  string(REPLACE "(" "" text "{ global: ${functions}; local: *; };\n")
+  target_link_options(redlock_c PRIVATE "LINKER:--version-script=${exports}" LINKER:-z,nodelete)
+endif()
+file(CONFIGURE OUTPUT "${exports}" CONTENT "${text}")
+set_target_properties(redlock_c PROPERTIES SOVERSION 1 LINK_DEPENDS "${exports}")

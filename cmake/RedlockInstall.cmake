@@ -18,6 +18,7 @@ install(
   DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}"
   COMPONENT redlock-dev
   FILES_MATCHING
+  PATTERN "*.h"
   PATTERN "*.hpp")
 
 install(TARGETS redlock EXPORT redlock-targets)
@@ -124,3 +125,7 @@ foreach(name IN LISTS redlock_pc_modules)
     DESTINATION "${REDLOCK_INSTALL_PKGCONFIGDIR}"
     COMPONENT redlock-dev)
 endforeach()
+
+if(REDLOCK_BUILD_C)
+  include("${CMAKE_CURRENT_LIST_DIR}/RedlockInstallC.cmake")
+endif()

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# `cpack -G DEB` makes redlock-dev; libredlock<major>.<minor> if the compiled library is shared; and redlock-tools if
-# the command is built.
+# `cpack -G DEB` makes redlock-dev; libredlock<major>.<minor> if the compiled library is shared; libredlock-c1 and
+# libredlock-c-dev if the C library is built; and redlock-tools if the command is built.
 
 # The maintainer is the person who builds the packages. The default address is deliberately undeliverable.
 if(NOT CPACK_PACKAGE_CONTACT)
@@ -31,21 +31,47 @@ if(NOT TARGET redlock_compiled AND CMAKE_INSTALL_LIBDIR STREQUAL "lib")
   set(CPACK_DEBIAN_REDLOCK-DEV_PACKAGE_ARCHITECTURE all)
 endif()
 set(CPACK_COMPONENT_REDLOCK-DEV_DESCRIPTION
-    "This package contains the C++ headers and the CMake and pkg-config files.\nIt also has alerting rules for Prometheus and a dashboard for Grafana.")
+    "This package contains the headers and the CMake and pkg-config files.\nIt also has alerting rules for Prometheus and a dashboard for Grafana.")
+
+set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON)
+set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY ">=")
+set(CPACK_POST_BUILD_SCRIPTS "${CMAKE_CURRENT_LIST_DIR}/RedlockDebianScripts.cmake")
+
+# Makes the component a package that is named after the target's SONAME, and sets redlock_runtime to a dependency on it.
+macro(redlock_package_shared_library component target description)
+  string(TOUPPER ${component} upper)
+  get_target_property(name ${target} OUTPUT_NAME)
+  get_target_property(soversion ${target} SOVERSION)
+  list(APPEND CPACK_COMPONENTS_ALL ${component})
+  set(CPACK_DEBIAN_${upper}_PACKAGE_NAME "lib${name}${soversion}")
+  set(CPACK_DEBIAN_${upper}_PACKAGE_SECTION libs)
+  set(CPACK_DEBIAN_${upper}_PACKAGE_SHLIBDEPS ON)
+  set(CPACK_COMPONENT_${upper}_DESCRIPTION "${description}")
+  file(WRITE "${PROJECT_BINARY_DIR}/debian/triggers" "activate-noawait ldconfig\n")
+  set(CPACK_DEBIAN_${upper}_PACKAGE_CONTROL_EXTRA "${PROJECT_BINARY_DIR}/debian/triggers")
+  set(redlock_runtime "lib${name}${soversion} (= ${PROJECT_VERSION})")
+endmacro()
 
 if(redlock_compiled_type STREQUAL "SHARED_LIBRARY")
-  list(APPEND CPACK_COMPONENTS_ALL redlock)
-  get_target_property(soversion redlock_compiled SOVERSION)
-  set(CPACK_DEBIAN_REDLOCK_PACKAGE_NAME "libredlock${soversion}")
-  set(CPACK_DEBIAN_REDLOCK_PACKAGE_SECTION libs)
-  set(CPACK_DEBIAN_REDLOCK_PACKAGE_SHLIBDEPS ON)
-  set(CPACK_COMPONENT_REDLOCK_DESCRIPTION "This package contains the shared library.")
-  set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON)
-  set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY ">=")
-  file(WRITE "${PROJECT_BINARY_DIR}/debian/triggers" "activate-noawait ldconfig\n")
-  set(CPACK_DEBIAN_REDLOCK_PACKAGE_CONTROL_EXTRA "${PROJECT_BINARY_DIR}/debian/triggers")
-  set(CPACK_POST_BUILD_SCRIPTS "${CMAKE_CURRENT_LIST_DIR}/RedlockDebianScripts.cmake")
-  string(APPEND CPACK_DEBIAN_REDLOCK-DEV_PACKAGE_DEPENDS ", libredlock${soversion} (= ${PROJECT_VERSION})")
+  redlock_package_shared_library(redlock redlock_compiled "This package contains the shared library.")
+  string(APPEND CPACK_DEBIAN_REDLOCK-DEV_PACKAGE_DEPENDS ", ${redlock_runtime}")
+endif()
+
+if(REDLOCK_BUILD_C)
+  redlock_package_shared_library(redlock-c redlock_c "This package contains the shared library for C and C++11.")
+  list(APPEND CPACK_COMPONENTS_ALL redlock-c-dev)
+  set(CPACK_DEBIAN_REDLOCK-C-DEV_PACKAGE_NAME libredlock-c-dev)
+  set(CPACK_DEBIAN_REDLOCK-C-DEV_PACKAGE_DEPENDS "${redlock_runtime}, redlock-dev (= ${PROJECT_VERSION})")
+  # Static linking needs these too. In Debian 13, libssl-dev needs the last two, but does not depend on them.
+  set(libraries ssl z zstd)
+  set(packages libssl-dev zlib1g-dev libzstd-dev)
+  foreach(library package IN ZIP_LISTS libraries packages)
+    if(redlock_pc_private_libs MATCHES "-l${library} ")
+      string(APPEND CPACK_DEBIAN_REDLOCK-C-DEV_PACKAGE_DEPENDS ", ${package}")
+    endif()
+  endforeach()
+  set(CPACK_COMPONENT_REDLOCK-C-DEV_DESCRIPTION
+      "This package contains the static library for C and C++11, and its CMake and\npkg-config files.")
 endif()
 
 if(REDLOCK_BUILD_TOOLS)

@@ -12,7 +12,7 @@ from pathlib import Path
 # redlock.hpp holds these headers and all that they include. Every other public header is optional.
 CORE = ("redlock.hpp", "mutex.hpp", "async.hpp", "observer.hpp", "leader.hpp", "fencing.hpp", "inspect.hpp",
         "check.hpp", "shards.hpp", "custom.hpp", "hiredis/fenced.hpp")
-LEFT_OUT = ("src.hpp",)
+LEFT_OUT = ("src.hpp", "cxx11.hpp")  # both belong to a library
 # The script resolves #ifdef and #ifndef of these macros, as if they were undefined.
 UNDEFINED = ("REDLOCK_COMPILED", "REDLOCK_SOURCE", "REDLOCK_SINGLE_HEADER")
 

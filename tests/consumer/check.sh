@@ -140,7 +140,7 @@ install)
     "$cmake" --install "$REDLOCK_BINARY_DIR" --prefix "$scratch/first place"
     mv -- "$scratch/first place" "$REDLOCK_PREFIX"
     # Binaries are exempt because of their debug information; "compiled_install" checks one that has none.
-    if grep -rlF --exclude='libredlock.*' --exclude-dir=bin -e "$source_dir" -e "$scratch" -- "$REDLOCK_PREFIX"; then
+    if grep -rlF --exclude='libredlock*' --exclude-dir=bin -e "$source_dir" -e "$scratch" -- "$REDLOCK_PREFIX"; then
         fail "the installed files above refer to the build's directories"
     fi
     cmp -- "$source_dir/LICENSE" "$REDLOCK_PREFIX/share/licenses/redlock/LICENSE" ||
@@ -148,10 +148,10 @@ install)
     for file in rules.yml dashboard.json; do
         cmp -- "$source_dir/examples/metrics/$file" "$REDLOCK_PREFIX/share/redlock/$file" || fail "$file is not installed"
     done
-    for component in redlock-dev tools; do
+    for component in redlock-dev redlock-c redlock-c-dev tools; do
         "$cmake" --install "$REDLOCK_BINARY_DIR" --prefix "$scratch/component" --component $component
     done
-    diff -r -- "$REDLOCK_PREFIX" "$scratch/component" || fail 'the components redlock-dev and tools do not add up to the full install'
+    diff -r -- "$REDLOCK_PREFIX" "$scratch/component" || fail 'the components do not add up to the full install'
     ;;
 build_tree)
     # Only configure: the case find_package covers the build.

@@ -24,16 +24,16 @@ cmake "-DOUT=$out/vcpkg" -P tests/packages/vcpkg.cmake >"$out/vcpkg.log" 2>&1 ||
 python3 -B tests/packages/conan_test.py
 
 options=(-DCMAKE_BUILD_TYPE=Release)
-count=2
+count=4
 if [[ ${1:-} == shared ]]; then
     options=(-DREDLOCK_BUILD_COMPILED=ON -DBUILD_SHARED_LIBS=ON)
-    count=3
+    count=5
 fi
 
 printf 'making the packages ...\n'
 {
     cmake -S . -B "$out/tree" -G Ninja "${options[@]}" -DREDLOCK_BUILD_TESTS=OFF -DREDLOCK_BUILD_BENCH=OFF \
-        -DREDLOCK_BUILD_EXAMPLES=OFF -DREDLOCK_BUILD_TOOLS=ON -DCMAKE_INSTALL_PREFIX=/usr
+        -DREDLOCK_BUILD_EXAMPLES=OFF -DREDLOCK_BUILD_C=ON -DREDLOCK_BUILD_TOOLS=ON -DCMAKE_INSTALL_PREFIX=/usr
     cmake --build "$out/tree"
     cd -- "$out" && cpack -G DEB --config "$out/tree/CPackConfig.cmake"
 } >"$out/build.log" 2>&1 || fail "$(tail -n 20 "$out/build.log")"
@@ -48,7 +48,7 @@ done
 
 printf 'checking them ...\n'
 lintian --allow-root --fail-on error,warning "${packages[@]}" || fail 'lintian objects, see above'
-library=$(dpkg-deb --field libredlock*.deb Package)
+library=$(dpkg-deb --field libredlock[0-9]*.deb Package)
 [[ $(dpkg-deb --field redlock-dev*.deb Depends) == *"$library (= "* ]] || fail "redlock-dev does not depend on $library"
 
 # finds <target> [cmake argument...]: succeeds if a user's project finds the target in the unpacked packages.
@@ -59,8 +59,19 @@ finds() {
 dpkg-deb --extract redlock-dev*.deb root
 finds redlock::redlock || fail 'header-only users need the shared library'
 finds redlock::compiled || fail 'without the shared library, the project does not compile its own'
-dpkg-deb --extract libredlock*.deb root
+dpkg-deb --extract libredlock[0-9]*.deb root
 finds redlock::compiled -DREDLOCK_PREBUILT=ON || fail 'the shared library is not found'
+
+[[ $(dpkg-deb --field redlock-dev*.deb Depends) != *libredlock-c* ]] || fail 'redlock-dev needs the C library'
+[[ $(dpkg-deb --field libredlock-c-dev_*.deb Depends) == *'libredlock-c1 (= '*'redlock-dev (= '* ]] ||
+    fail 'libredlock-c-dev lacks a dependency'
+[[ $(dpkg-deb --info libredlock-c1_*.deb shlibs) == 'libredlock-c 1 libredlock-c1 (>= '* ]] ||
+    fail "dpkg-shlibdeps would not make a user's package depend on libredlock-c1"
+for package in libredlock-c*.deb; do dpkg-deb --extract "$package" root; done
+libdir=$(dirname -- root/usr/lib/*/libredlock-c.so.1)
+# shellcheck disable=SC2046  # several words
+cc "$project/../../compat/release_0_7_c.c" $(PKG_CONFIG_PATH=$libdir/pkgconfig pkg-config --cflags --libs redlock-c) -o frozen
+LD_LIBRARY_PATH=$libdir "$project/../../compat/with_node.sh" ./frozen
 
 printf 'a release and its recipes ...\n'
 tests=$project/../../packages

@@ -90,7 +90,7 @@ declare -A needs=(
     [musl]='build run test'
     [macos]='build test'
     [freebsd]='build test'
-    [packages]='build packages lintian'
+    [packages]='build run packages lintian'
     [seeds]='build test main'
     [boundary]='build test main'
     [model]='build main'
@@ -232,7 +232,7 @@ leg_bench() { in_plain_build bench bench/all; }
 leg_unit() { in_plain_build unit redlock_{unit,memory}_tests tests/platforms/all; }
 leg_command() { in_plain_build command redlock_command tests/command/all; }
 leg_examples() { in_plain_build examples redlock_command examples/all tests/testing_examples/all; }
-leg_consumer() { in_plain_build consumer redlock_{command,compiled,header_tests}; }
+leg_consumer() { in_plain_build consumer redlock_{c,c_static,command,compiled,header_tests}; }
 leg_compat() { in_plain_build compat redlock_compat; }
 leg_faults() { in_plain_build faults tests/chaos/all; }
 

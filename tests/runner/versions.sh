@@ -43,7 +43,7 @@ with_cmake() {
     local folder
     folder=build/cmake-$("$1" --version | sed -n 's/^cmake version //p')
     "$1" --preset ci -B "$folder" >"$folder.log" 2>&1 || { cat -- "$folder.log" && return 1; }
-    "$1" --build "$folder" -j "$(compilers_that_fit)" --target redlock_{command,compiled}
+    "$1" --build "$folder" -j "$(compilers_that_fit)" --target redlock_{c,c_static,command,compiled}
     # Only ctest goes into PATH, or CMake would find the package's libraries too. The excluded tests do not call CMake.
     mkdir -p -- "$folder/path"
     ln -sf -- "${1%/*}/ctest" "$folder/path"
