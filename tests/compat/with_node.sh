@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# with_node.sh PROGRAM: starts a node, runs the program with the node's URI, and stops the node.
+# with_node.sh PROGRAM [ARGUMENT...]: starts a node, runs the program with the node's URI as its last argument, and stops the node.
 set -euo pipefail
 
 server=${REDIS_SERVER:-$(command -v redis-server || echo valkey-server)}
@@ -10,7 +10,7 @@ node=$!
 trap 'kill "$node" || true; wait; rm -rf -- "$directory"' EXIT
 
 while ! grep -qsi 'ready to accept' "$directory/log" && kill -0 "$node"; do sleep 0.01; done
-"$1" "unix://$directory/node" || {
+"$@" "unix://$directory/node" || {
     cat -- "$directory/log"
     exit 1
 }

@@ -14,10 +14,11 @@ folders_of() { echo "$library tests/support tests/shims" "${@/#/tests/}"; }
 
 short_set="tests/integration/short_set.txt docs/operate/access.md
     $(sed -n 's|^[a-z]|tests/integration/&|p' tests/integration/short_set.txt)"
-platform='tests/platforms/*.sh tests/roots/parts.sh'
+platform='tests/platforms/*.sh tests/compat/release_0_7_c.c tests/roots/parts.sh'
 versions=tests/runner/versions.sh
 on_servers="$(folders_of integration command) tools/command docs/operate $versions"
-consumed="$installed tests/consumer tests/compat/release_* tests/compat/with_node.sh tests/support/*.sh examples/quickstart.cpp"
+consumed="$installed tests/consumer tests/compat/release_* tests/compat/with_node.sh tests/support/*.sh examples/quickstart.cpp
+    tests/c/sites"
 cross_built="$(folders_of unit header) $platform examples/hello.cpp examples/testing/googletest.cpp"
 
 # shellcheck disable=SC2086  # lists of words
@@ -49,7 +50,7 @@ declare -A reads=(
     [runner]='tests/runner tests/network/run.sh tests/integration/short_set.txt tools/release.sh'
     [model]='!*.md tests/model'
     [packages]="$installed CHANGELOG.md packaging tools tests/packages tests/consumer/project
-        tests/runner/search.sh"
+        tests/compat/release_0_7_c.c tests/compat/with_node.sh tests/runner/search.sh"
     [bare]="$(folders_of unit sim roots header packages) $short_set $installed examples packaging tools"
     [matrix]="$(folders_of unit sim memory tls async asio testing opentelemetry header consumer matrix) $short_set
         tests/roots/parts.sh tests/compat/release_* tests/compat/with_node.sh tests/docs/blocks.py docs/operate/monitoring.md

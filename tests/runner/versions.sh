@@ -20,7 +20,7 @@ leg_oldest_gcc() {
     build oldest-gcc all
     run_tests oldest-gcc 'unit sim memory fuzz integration tls async asio testing command'
     # The frozen programs use every public name.
-    run_tests oldest-gcc compat -R 'compat[.]release_0_[0-9]+(_components)?$'
+    run_tests oldest-gcc compat -R 'compat[.](release_0_[0-9]+(_components)?|c_recompiled)$'
 }
 
 # on_server <server>
