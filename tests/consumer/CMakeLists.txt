@@ -131,6 +131,8 @@ set_property(TEST consumer.in_project.found APPEND PROPERTY LABELS gate)
 set_tests_properties(consumer.in_project.store PROPERTIES FIXTURES_SETUP redlock_store)
 set_tests_properties(consumer.in_project.app PROPERTIES FIXTURES_REQUIRED redlock_store)
 
+add_subdirectory(c_install)
+
 # Test the static and the shared library. The components use the shared one, because it hides the most.
 set(compiled "REDLOCK_LINK=redlock::compiled")
 consumer_case(compiled.add_subdirectory CASE add_subdirectory ENVIRONMENT ${compiled})
