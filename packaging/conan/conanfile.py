@@ -23,6 +23,8 @@ class RedlockConan(ConanFile):
     options = {"with_openssl": [True, False]}
     default_options = {"with_openssl": False}
     no_copy_source = True
+    # With these, the user's project builds redlock::compiled and redlock::c.
+    _project_files = ("cmake/Redlock*.cmake", "src/redlock_c.cpp")
 
     # checkout {
     # This recipe packages the checkout that contains it: conan create packaging/conan
@@ -36,7 +38,7 @@ class RedlockConan(ConanFile):
         self.version = header.split('#define REDLOCK_VERSION "')[1].split('"')[0]
 
     def export_sources(self):
-        for pattern in ("LICENSE", "include/*", "cmake/RedlockCompiled.cmake", "examples/metrics/*"):
+        for pattern in ("LICENSE", "include/*", "examples/metrics/*", *self._project_files):
             copy(self, pattern, self._checkout, os.path.join(self.export_sources_folder, "src"))
     # }
 
@@ -65,8 +67,8 @@ class RedlockConan(ConanFile):
 
     def package(self):
         copy(self, "LICENSE", self.source_folder, os.path.join(self.package_folder, "licenses"))
-        copy(self, "*.hpp", os.path.join(self.source_folder, "include"), os.path.join(self.package_folder, "include"))
-        copy(self, "cmake/RedlockCompiled.cmake", self.source_folder, self.package_folder)
+        for pattern in ("include/*.h", "include/*.hpp", *self._project_files):
+            copy(self, pattern, self.source_folder, self.package_folder)
         metrics = os.path.join(self.source_folder, "examples", "metrics")
         for name in ("rules.yml", "dashboard.json"):
             copy(self, name, metrics, os.path.join(self.package_folder, "res"))
@@ -76,7 +78,7 @@ class RedlockConan(ConanFile):
         # Conan always names the sum of the components. That name must differ from theirs.
         self.cpp_info.set_property("cmake_target_name", "redlock::all_unofficial")
         self.cpp_info.set_property("pkg_config_name", "redlock-all-unofficial")
-        # This file creates redlock::compiled, which the user's project builds.
+        # This file creates redlock::compiled and redlock::c, which the user's project builds.
         self.cpp_info.set_property("cmake_build_modules", [os.path.join("cmake", "RedlockCompiled.cmake")])
         core = self._component("core", "redlock::redlock", "redlock", ["hiredis::hiredis"])
         core.system_libs = ["pthread"]

@@ -57,7 +57,7 @@ stand_in openssl 3.0.0 '"ssl", "crypto"'
 settings=(-s compiler.cppstd=20 -s build_type=Debug -c "tools.cmake.cmake_layout:test_folder=$PWD/test")
 
 conan create "$source_dir/packaging/conan" "${settings[@]}"
-grep -q '^redlock .* without TLS$' log || fail "the checkout's test program did not run"
+[[ $(grep -c '^redlock .* without TLS$' log) -eq 2 ]] || fail "the checkout's test programs did not run"
 
 if ! pkg-config --exists 'libssl >= 3.0'; then
     echo 'skipped: the recipe for Conan Center, because OpenSSL 3 is not installed'
@@ -66,6 +66,7 @@ fi
 settings+=(-o 'redlock/*:with_openssl=True')
 conan create "$dist/conan/recipes/redlock/all" --version 7.8.9 "${settings[@]}"
 grep -qx 'redlock 7.8.9 with TLS' log || fail "the release's test program did not run"
+grep -qx 'redlock for C with TLS' log || fail "the release's C library has no TLS"
 
 conan install --requires redlock/7.8.9 "${settings[@]}" -g PkgConfigDeps --output-folder pc
 flags=$(PKG_CONFIG_LIBDIR=$PWD/pc pkg-config --cflags --libs redlock redlock-tls)

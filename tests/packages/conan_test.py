@@ -97,6 +97,8 @@ def main():
         assert (pathlib.Path(package.package_folder) / "licenses" / "LICENSE").is_file()
         assert {path.name for path in pathlib.Path(package.package_folder).glob("res/*")} == {"rules.yml", "dashboard.json"}
         assert (pathlib.Path(package.package_folder) / package.cpp_info.properties["cmake_build_modules"][0]).is_file()
+        for name in ("include/redlock/c.h", "src/redlock_c.cpp"):
+            assert (pathlib.Path(package.package_folder) / name).is_file(), name
         program = folder + "/example"
         subprocess.run(["g++", "-std=c++20", f"-I{package.package_folder}/include", str(RECIPE.parent / "test_package/example.cpp"),
                         "-lhiredis", "-pthread", "-o", program], check=True)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-cmake_minimum_required(VERSION 3.15)
-project(example LANGUAGES CXX)
+cmake_minimum_required(VERSION 3.22)
+project(example LANGUAGES C CXX)
 add_executable(example example.cpp)
 target_compile_features(example PRIVATE cxx_std_20)
 if(WITH_TLS)
@@ -11,3 +11,6 @@ else()
   find_package(redlock REQUIRED CONFIG)
   target_link_libraries(example PRIVATE redlock::redlock)
 endif()
+
+add_executable(example_c example.c)
+target_link_libraries(example_c PRIVATE redlock::c)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Builds and runs a program with the package."""
+"""Builds and runs a C++ and a C program with the package."""
 
 import os
 
@@ -31,4 +31,5 @@ class RedlockTest(ConanFile):
 
     def test(self):
         if can_run(self):
-            self.run(os.path.join(self.cpp.build.bindir, "example"), env="conanrun")
+            for program in ("example", "example_c"):
+                self.run(os.path.join(self.cpp.build.bindir, program), env="conanrun")

@@ -7,7 +7,7 @@ get_filename_component(SOURCE_PATH "${CURRENT_PORT_DIR}/../../../.." ABSOLUTE)
 
 vcpkg_check_features(
   OUT_FEATURE_OPTIONS FEATURE_OPTIONS
-  FEATURES compiled REDLOCK_BUILD_COMPILED tls REDLOCK_TLS)
+  FEATURES c REDLOCK_BUILD_C compiled REDLOCK_BUILD_COMPILED tls REDLOCK_TLS)
 
 vcpkg_cmake_configure(
   SOURCE_PATH "${SOURCE_PATH}"
