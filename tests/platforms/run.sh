@@ -126,8 +126,17 @@ build_for_platform() {
     cmake_for_platform . "$folder" -DCMAKE_BUILD_TYPE=Debug "-DCMAKE_CXX_FLAGS_DEBUG=$optimization -D_GLIBCXX_ASSERTIONS" \
         "-DCMAKE_FIND_ROOT_PATH=$prefix" -DCMAKE_FIND_ROOT_PATH_MODE_{INCLUDE,LIBRARY,PACKAGE}=ONLY \
         -DCMAKE_FIND_ROOT_PATH_MODE_PROGRAM=NEVER -DCMAKE_PREFIX_PATH=/ -DPKG_CONFIG_EXECUTABLE=false \
-        -DREDLOCK_{ASSERTIONS,BUILD_COMPILED,SHORT_SET,UNITY,WERROR}=ON -DREDLOCK_BUILD_BENCH=OFF
-    cmake --build "$folder" -j "$(compilers_that_fit)" --target "$@" -- -k 0
+        -DREDLOCK_{ASSERTIONS,BUILD_C,BUILD_COMPILED,SHORT_SET,UNITY,WERROR}=ON -DREDLOCK_BUILD_BENCH=OFF
+    cmake --build "$folder" -j "$(compilers_that_fit)" --target redlock_c redlock_c_static "$@" -- -k 0
+    link_c_program
+}
+
+# The C compiler links the frozen C program with the shared library, and with the archive as pkg-config says.
+link_c_program() {
+    local compile=("$prefix/bin/cc" -std=c99 -pedantic -Werror -Iinclude tests/compat/release_0_7_c.c) private
+    read -r -a private < <(sed -n 's/^Libs.private: //p' "$folder/redlock-c.pc")
+    "${compile[@]}" "-L$folder" -lredlock-c -o "$folder/c_shared"
+    "${compile[@]}" "$folder/libredlock-c.a" "-L$prefix/lib" "${private[@]}" -o "$folder/c_static"
 }
 
 # run_suites <suite>...
