@@ -49,9 +49,7 @@
 #define REDLOCK_C_API
 #endif
 
-namespace redlock {
-inline namespace REDLOCK_ABI {
-namespace detail::c {
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail::c {
 
 using std::chrono::milliseconds;
 
@@ -113,6 +111,13 @@ static int report_described(redlock_error* error, int code, const Describe& desc
     return REDLOCK_UNKNOWN;
 }
 
+/// A message begins with the name of its code.
+[[nodiscard]] static std::string message_of(const Failure& failure) {
+    std::string message = failure.message();
+    if (failure.is_login_refused()) message.replace(0, to_string(failure.code()).size(), "login_refused");
+    return message;
+}
+
 /// pthread_cancel() would unwind through the library, and terminate the process.
 class CancellationDeferred {
    public:
@@ -132,7 +137,7 @@ static int guarded(redlock_error* error, const Call& call) noexcept {
     try {
         const Result<void> result = call();
         if (result) return report(error, REDLOCK_OK, "");
-        return report_described(error, code_of(result.error()), [&] { return result.error().message(); });
+        return report_described(error, code_of(result.error()), [&] { return message_of(result.error()); });
     } catch (const std::invalid_argument& thrown) {
         return report_described(error, REDLOCK_INVALID_ARGUMENT,
                                 [&] { return printable(words_for(thrown)); });
@@ -286,9 +291,7 @@ class Shutdown {
     std::stop_source stop_;
 };
 
-}
-}
-}  // namespace redlock::detail::c
+}}}  // namespace redlock::detail::c
 
 // ---- the functions of c.h --------------------------------------------------------------------------------
 

@@ -164,7 +164,8 @@ class Failure : public detail::printing::FailureBase {
 
     /// For errc::unreachable: true if so many nodes, or their sentinels, have refused the user or the
     /// password that the others make no quorum. Since 0.7.
-    [[nodiscard]] bool is_login_refused() const noexcept;
+    [[nodiscard]] bool is_login_refused() const noexcept { return is_login_refused_; }
+    void set_login_refused(bool is_refused) noexcept { is_login_refused_ = is_refused; }
 
     /// Sets the part of the message that says what to do. Since 0.4.
     void set_advice(std::string advice) noexcept { advice_ = std::move(advice); }
@@ -185,6 +186,7 @@ class Failure : public detail::printing::FailureBase {
    private:
     errc code_;
     bool is_split_ = false;
+    bool is_login_refused_ = false;
     std::uint32_t attempts_ = 0;
     std::optional<std::chrono::milliseconds> holder_remaining_;
     std::string what_;

@@ -13,8 +13,6 @@
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/inline.hpp"
 #include "redlock/detail/base/times.hpp"
-#include "redlock/detail/protocol/errors.hpp"
-#include "redlock/detail/protocol/quorum.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI {
 
@@ -55,14 +53,6 @@ REDLOCK_INLINE void Failure::add_details(const std::vector<std::string>& words) 
     for (std::size_t i = 0; i < nodes_.size() && i < words.size(); ++i) {
         if (nodes_[i].detail.empty()) nodes_[i].detail = detail::printable(words[i]);
     }
-}
-
-REDLOCK_INLINE bool Failure::is_login_refused() const noexcept {
-    std::size_t others = 0;
-    for (const NodeReport& node : nodes_) {
-        if (!detail::is_wrong_password(node.detail) && !detail::is_needless_password(node.detail)) ++others;
-    }
-    return code_ == errc::unreachable && !nodes_.empty() && others < detail::quorum_of(nodes_.size());
 }
 
 REDLOCK_INLINE std::string Failure::message() const {
