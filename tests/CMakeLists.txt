@@ -2,8 +2,8 @@
 # Every suite is a folder of *_test.cpp and *_parts.cpp files; new files are picked up automatically. The
 # suites use the compiled library if it is built. header/ and consumer/ test header-only use.
 #
-# tests/run.sh selects tests by label: unit, sim, integration, tls, async, asio, testing, metrics, opentelemetry, memory,
-# fuzz, model, unsanitized, pretended, header, consumer, compat, command, docs, mutants, boundary, runner, chaos,
+# tests/run.sh selects tests by label: unit, sim, integration, tls, async, asio, testing, c, metrics, opentelemetry,
+# memory, fuzz, model, unsanitized, pretended, header, consumer, compat, command, docs, mutants, boundary, runner, chaos,
 # examples, mysql and bench. A test may have a second label:
 #
 # - gate: the gate runs it, although it does not run its whole folder.
@@ -172,7 +172,7 @@ target_link_options(redlock_sim_tests PRIVATE $<TARGET_OBJECTS:redlock_simulatio
 set_target_properties(redlock_sim_tests PROPERTIES LINK_DEPENDS $<TARGET_OBJECTS:redlock_simulation>)
 add_dependencies(redlock_sim_tests redlock_simulation)
 if(TARGET redlock::tls)
-  redlock_suite(tls 120 ${redlock_waiting} redlock_test_support redlock::tls)
+  redlock_suite(tls 120 ${redlock_waiting} redlock_test_support redlock::tls redlock::c)
 endif()
 redlock_suite(async 120 ${redlock_waiting} redlock_test_support)
 if(TARGET redlock::asio AND TARGET redlock::boost_asio)
@@ -182,6 +182,10 @@ if(TARGET redlock::asio AND TARGET redlock::boost_asio)
   set_target_properties(redlock_asio_tests PROPERTIES UNITY_BUILD OFF)
 endif()
 redlock_suite(testing 120 ${redlock_waiting} redlock_test_support)
+if(NOT CMAKE_CROSSCOMPILING)
+  redlock_suite(c 120 ${redlock_waiting} redlock_test_support redlock::c)
+  add_subdirectory(c)
+endif()
 if(TARGET redlock::opentelemetry AND TARGET opentelemetry-cpp::in_memory_span_exporter)
   redlock_suite(opentelemetry 120 ${redlock_waiting} redlock_test_support redlock::opentelemetry
                 opentelemetry-cpp::in_memory_span_exporter)
@@ -203,7 +207,7 @@ if(redlock_mysql_INCLUDE AND redlock_mysql_LIBRARY)
   target_include_directories(redlock_mysql_tests SYSTEM PRIVATE "${redlock_mysql_INCLUDE}")
 endif()
 if(NOT REDLOCK_SANITIZE) # sanitizers replace operator new themselves
-  redlock_suite(memory 120 ${redlock_busy} redlock_scripted_world redlock_test_support)
+  redlock_suite(memory 120 ${redlock_busy} redlock_scripted_world redlock_test_support redlock::c)
   # The scripted nodes and the real servers cannot share a translation unit.
   set_source_files_properties(memory/shortage_of_memory_test.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
@@ -255,7 +259,8 @@ endfunction()
 
 # These build what the parts "suites" and "main" of tests/run.sh run.
 redlock_group(redlock_gate sim_tests unsanitized_tests memory_tests metrics_tests command will_holder guest compat_gate)
-redlock_group(redlock_main integration_tests tls_tests async_tests asio_tests testing_tests metrics_tests unsanitized_tests)
+redlock_group(redlock_main integration_tests tls_tests async_tests asio_tests testing_tests c_tests metrics_tests
+              unsanitized_tests)
 
 file(GLOB model CONFIGURE_DEPENDS "model/run.sh")
 if(model)

@@ -17,7 +17,7 @@ background_legs=(model tidy macos freebsd)
 # These only build in the background, because their tests have deadlines.
 prebuilt_legs=(libcxx newest-gcc musl aarch64 arm32)
 declare -A about=(
-    [format]='clang-format on the C++ files'
+    [format]='clang-format on the C and C++ files'
     [shell]='shellcheck on the shell scripts'
     [python]='flake8 on the Python files; mypy on those outside tests'
     [tidy]='clang-tidy on all headers, the examples, the command and the newer tests'
@@ -102,10 +102,10 @@ declare -A needs=(
     [chaos]='build run test headers'
 )
 
-real_time_suites='integration tls async asio testing'
+real_time_suites='integration tls async asio testing c'
 # To fit its time, the gate runs each suite under one sanitizer. --all runs each under both.
 asan_suites='unit tls'
-tsan_suites='integration async asio testing'
+tsan_suites='integration async asio testing c'
 
 # The labels of the tests that these parts run in the plain g++ build.
 declare -A part_labels=(
@@ -137,7 +137,7 @@ leg_format() {
         skip "this is clang-format $found; the format needs version $wanted"
         return 0
     fi
-    find include tests bench examples tools packaging \( -name '*.hpp' -o -name '*.cpp' \) -print0 |
+    find include src tests bench examples tools packaging \( -name '*.[ch]pp' -o -name '*.[ch]' \) -print0 |
         xargs -0 -r -n 60 -P "$jobs" clang-format --dry-run -Werror && return
     echo 'clang-format -i FILE fixes it'
     return 1
@@ -182,11 +182,11 @@ leg_tidy() {
     configure dev-clang
     build_targets dev-clang redlock_tidy_plugin
     # The tests and the benchmarks take most of the time in depth, because each file includes the whole library.
-    local folders=(examples tools) depth=() depth_of_tests=(--quick) status=0
+    local folders=(examples tools src/redlock_c.cpp) depth=() depth_of_tests=(--quick) status=0
     if [[ $gate == yes ]]; then depth=(--quick); fi
     if [[ $long == yes ]]; then folders+=(bench) depth_of_tests=(); fi
     { printf '%s\0' build/dev-clang/tests/header/all_headers.cpp &&
-        find "${folders[@]}" -name '*.cpp' -not -path 'bench/compare/*' -print0; } |
+        find "${folders[@]}" \( -name '*.cpp' -o -name '*.c' \) -not -path 'bench/compare/*' -print0; } |
         xargs -0 tests/tidy.py "${depth[@]}" build/dev-clang || status=1
     new_tests | xargs -0 -r tests/tidy.py "${depth_of_tests[@]}" build/dev-clang
     return "$status"
@@ -196,8 +196,8 @@ leg_tidy() {
 new_tests() {
     local release=69b8ca7
     if git cat-file -e "$release"; then
-        git diff -z --name-only --diff-filter=A "$release" -- 'tests/*.cpp' ':!*opentelemetry*' ':!tests/mysql'
-        git ls-files -z --others --exclude-standard -- 'tests/*.cpp' ':!*opentelemetry*' ':!tests/mysql'
+        git diff -z --name-only --diff-filter=A "$release" -- 'tests/*.cpp' 'tests/*.c' ':!*opentelemetry*' ':!tests/mysql'
+        git ls-files -z --others --exclude-standard -- 'tests/*.cpp' 'tests/*.c' ':!*opentelemetry*' ':!tests/mysql'
     else
         skip 'clang-tidy on the tests, because git cannot tell which are new' >&2
     fi

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+// The Mutex of <redlock/cxx11.hpp>, with exceptions and without.
+#include <csignal>
+#include <future>
+#include <mutex>
+#include <string>
+
+#include "c/fixture.hpp"
+
+void lock_without_exceptions(redlock::cxx11::Client& locks);
+
+namespace redlock::test {
+namespace {
+
+struct CMutex : WithClients {};
+
+template <class Call>
+[[nodiscard]] cxx11::Status thrown_by(const Call& call) {
+    try {
+        static_cast<void>(call());
+    } catch (const cxx11::Error& error) {
+        return {error.code(), error.what()};
+    }
+    return {};
+}
+
+TEST_F(CMutex, it_excludes_processes_and_threads) {
+    cxx11::Mutex mutex{locks, "a", 60s};
+    cxx11::Mutex other{rival, "a"};
+    std::unique_lock guard{mutex};
+    EXPECT_GT(mutex.held().remaining(), 30s);
+    EXPECT_FALSE(other.try_lock());
+    EXPECT_FALSE(std::async(std::launch::async, [&] { return mutex.try_lock(); }).get());
+
+    const auto token = mutex.held().fencing_token();
+    auto next = std::async(std::launch::async, [&] {
+        const std::lock_guard inside{other};
+        return other.held().fencing_token();
+    });
+    EXPECT_TRUE(has_waiter("a"));
+    guard.unlock();
+    EXPECT_GT(next.get(), token);
+}
+
+TEST_F(CMutex, it_is_renewed_and_keeps_threads_apart_after_a_loss) {
+    cxx11::Mutex mutex{locks, "a", 1500ms};
+    const std::lock_guard guard{mutex};
+    server.query({"SET", "timer", "", "PX", "2000"});
+    ASSERT_TRUE(eventually(patience, [&] { return !server.get("timer"); }));
+    EXPECT_TRUE(mutex.held());
+
+    server.query({"SET", "a", "another"});
+    ASSERT_TRUE(eventually(patience, [&] { return !mutex.held(); }));
+    server.query({"DEL", "a"});
+    EXPECT_FALSE(std::async(std::launch::async, [&] { return mutex.try_lock(); }).get());
+}
+
+TEST_F(CMutex, it_throws_if_it_can_never_be_locked) {
+    cxx11::Client misspelt{{"hots", "a"}};
+    cxx11::Client unreadable{{"host", "a"}, {"password_file", "/no/such/file"}};
+    cxx11::Mutex of_misspelt{misspelt, "a"};
+    cxx11::Mutex of_unreadable{unreadable, "a"};
+    cxx11::Mutex too_short{locks, "a", 0ms};
+    for (int again = 0; again < 2; ++again) {
+        EXPECT_THAT(thrown_by([&] { of_misspelt.lock(); }), Is(REDLOCK_INVALID_ARGUMENT, "unknown name"));
+        EXPECT_THAT(thrown_by([&] { return of_unreadable.try_lock(); }), Is(REDLOCK_SYSTEM, "password_file"));
+        EXPECT_THAT(thrown_by([&] { too_short.lock(); }), Is(REDLOCK_INVALID_ARGUMENT, "the ttl is 0"));
+        EXPECT_THAT(thrown_by([&] { return too_short.try_lock(); }), Is(REDLOCK_INVALID_ARGUMENT, "ttl"));
+    }
+}
+
+TEST(CMutexDeathTest, it_aborts_only_in_a_file_without_exceptions) {
+    cxx11::Client misspelt{{"hots", "a"}};
+    cxx11::Mutex mutex{misspelt, "a"};
+    EXPECT_THROW(mutex.lock(), cxx11::Error);
+    EXPECT_EXIT(lock_without_exceptions(misspelt), ::testing::KilledBySignal(SIGABRT),
+                "redlock: setting number 1 has an unknown name");
+}
+
+TEST_F(CMutex, its_holder_cannot_lock_it_again) {
+    cxx11::Mutex mutex{locks, "a"};
+    const std::lock_guard guard{mutex};
+    EXPECT_THAT(thrown_by([&] { mutex.lock(); }), Is(REDLOCK_INVALID_ARGUMENT, "already holds"));
+    EXPECT_FALSE(mutex.try_lock());
+    EXPECT_TRUE(mutex.held());
+}
+
+TEST_F(CMutex, it_throws_for_a_wrong_password) {
+    cxx11::Client wrong{
+        {{"host", server.socket_path()}, {"user", "a"}, {"password", "b"}}, Lines::add, &lines};
+    cxx11::Mutex mutex{wrong, "a"};
+    EXPECT_THAT(thrown_by([&] { mutex.lock(); }), Is(REDLOCK_LOGIN_REFUSED, "WRONGPASS"));
+}
+
+}  // namespace
+}  // namespace redlock::test
