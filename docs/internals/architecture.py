@@ -38,7 +38,7 @@ def read_includes(root):
     """Maps each header to the library headers that it includes. Paths are relative to include/redlock."""
     headers = root / "include" / "redlock"
     includes = {}
-    for path in sorted(headers.rglob("*.hpp")):
+    for path in sorted(headers.rglob("*.h*")):
         includes[path.relative_to(headers).as_posix()] = INCLUDE.findall(path.read_text(encoding="utf-8"))
     return includes
 

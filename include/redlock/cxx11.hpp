@@ -38,12 +38,12 @@ constexpr std::chrono::milliseconds forever = endless;
 #pragma pop_macro("forever")
 
 /// The outcome of a call. It is true after a success. Move-only.
-class Status {
+class Result {
    public:
-    Status() noexcept = default;
+    Result() noexcept = default;
 
     /// Copies a code and a message. If no memory is left for the message, it says that instead.
-    Status(int its_code, const char* its_message) noexcept : code_{its_code} {
+    Result(int its_code, const char* its_message) noexcept : code_{its_code} {
         if (code_ == REDLOCK_OK) return;
         const std::size_t size = std::strlen(its_message) + 1;
         message_.reset(new (std::nothrow) char[size]);
@@ -77,7 +77,7 @@ class Lock {
     explicit operator bool() const& noexcept { return remaining().count() > 0; }
     explicit operator bool() const&& = delete;  // give it a name
 
-    /// Return the outcome of Client::acquire(), as a Status does.
+    /// Return the outcome of Client::acquire(), as a Result does.
     int code() const noexcept { return acquired_.code(); }
     const char* message() const noexcept { return acquired_.message(); }
 
@@ -88,15 +88,15 @@ class Lock {
     std::uint64_t fencing_token() const noexcept { return redlock_fencing_token(handle_.get()); }
 
     /// Calls redlock_extend().
-    __attribute__((warn_unused_result)) Status extend(std::chrono::milliseconds ttl) noexcept {
+    __attribute__((warn_unused_result)) Result extend(std::chrono::milliseconds ttl) noexcept {
         redlock_error error;
-        return Status{redlock_extend(handle_.get(), ttl.count(), &error), error.message};
+        return Result{redlock_extend(handle_.get(), ttl.count(), &error), error.message};
     }
 
     /// Calls redlock_unlock().
-    Status unlock() noexcept {
+    Result unlock() noexcept {
         redlock_error error;
-        return Status{redlock_unlock(handle_.get(), &error), error.message};
+        return Result{redlock_unlock(handle_.get(), &error), error.message};
     }
 
    private:
@@ -106,10 +106,10 @@ class Lock {
         void operator()(redlock_lock* handle) const noexcept { redlock_lock_free(handle); }
     };
 
-    Lock(redlock_lock* handle, Status acquired) noexcept : handle_{handle}, acquired_{std::move(acquired)} {}
+    Lock(redlock_lock* handle, Result acquired) noexcept : handle_{handle}, acquired_{std::move(acquired)} {}
 
     std::unique_ptr<redlock_lock, Free> handle_;
-    Status acquired_;
+    Result acquired_;
 };
 
 /// A name and a value for redlock_open(). A null pointer, as from std::getenv(), counts as an empty string.
@@ -152,7 +152,7 @@ class Client {
     /// Returns false if a setting is bad. Every acquire() then fails for the same reason.
     explicit operator bool() const noexcept { return handle_ != nullptr; }
 
-    /// Return the outcome of the constructor, as a Status does.
+    /// Return the outcome of the constructor, as a Result does.
     int code() const noexcept { return opened_.code(); }
     const char* message() const noexcept { return opened_.message(); }
 
@@ -160,17 +160,17 @@ class Client {
     __attribute__((warn_unused_result)) Lock acquire(const char* name, std::chrono::milliseconds ttl,
                                                      std::chrono::milliseconds wait = {},
                                                      std::uint32_t flags = 0) noexcept {
-        if (!opened_) return Lock{nullptr, Status{code(), message()}};
+        if (!opened_) return Lock{nullptr, Result{code(), message()}};
         redlock_lock* lock = nullptr;
         redlock_error error;
         redlock_acquire(handle_.get(), name, ttl.count(), wait.count(), flags, &lock, &error);
-        return Lock{lock, Status{error.code, error.message}};
+        return Lock{lock, Result{error.code, error.message}};
     }
     __attribute__((warn_unused_result)) Lock acquire(const std::string& name, std::chrono::milliseconds ttl,
                                                      std::chrono::milliseconds wait = {},
                                                      std::uint32_t flags = 0) noexcept {
         if (!has_nul(name)) return acquire(name.c_str(), ttl, wait, flags);
-        return Lock{nullptr, Status{REDLOCK_INVALID_ARGUMENT, "invalid_argument: the name has a NUL byte"}};
+        return Lock{nullptr, Result{REDLOCK_INVALID_ARGUMENT, "invalid_argument: the name has a NUL byte"}};
     }
 
     /// Calls redlock_shutdown(), so it is safe in a signal handler.
@@ -205,7 +205,7 @@ class Client {
     }
 
     std::unique_ptr<redlock_client, Close> handle_;
-    Status opened_;
+    Result opened_;
 };
 
 /// Thrown by a Mutex that can never be locked.

@@ -25,7 +25,7 @@ using namespace std::chrono_literals;
 using ::testing::HasSubstr;
 using ::testing::Not;
 
-// Matches a Lock, a Client or a Status.
+// Matches a Lock, a Client or a Result.
 MATCHER_P2(Is, code, words, "") {  // NOLINT(readability-identifier-naming): as GoogleTest's own
     *result_listener << "its code is " << arg.code() << ": " << arg.message();
     return arg.code() == code && std::string{arg.message()}.find(words) != std::string::npos;

@@ -19,7 +19,7 @@ struct CInput : WithClients {};
 
 // Calls with an error and without one.
 template <class Call>
-[[nodiscard]] cxx11::Status status_of(const Call& call) {
+[[nodiscard]] cxx11::Result result_of(const Call& call) {
     redlock_error error{-1, "stale"};
     const int code = call(&error);
     EXPECT_EQ(error.code, code);
@@ -28,8 +28,8 @@ template <class Call>
 }
 
 // The list is on the heap and has no spare room, so that AddressSanitizer sees a read past its end.
-[[nodiscard]] cxx11::Status opening(const std::vector<const char*>& list) {
-    return status_of([&](redlock_error* error) {
+[[nodiscard]] cxx11::Result opening(const std::vector<const char*>& list) {
+    return result_of([&](redlock_error* error) {
         auto* opened = reinterpret_cast<redlock_client*>(&error);  // must be overwritten
         const int code = redlock_open(list.data(), nullptr, nullptr, &opened, error);
         EXPECT_EQ(opened != nullptr, code == REDLOCK_OK);
@@ -41,7 +41,7 @@ template <class Call>
 TEST_F(CInput, null_pointers) {
     redlock_client* const own = open();
     const auto acquiring = [](redlock_client* with, const char* name) {
-        return status_of([&](redlock_error* error) {
+        return result_of([&](redlock_error* error) {
             auto* lock = reinterpret_cast<redlock_lock*>(&error);  // must be overwritten
             const int code = redlock_acquire(with, name, 1000, 0, 0, &lock, error);
             EXPECT_EQ(lock, nullptr);
@@ -50,13 +50,13 @@ TEST_F(CInput, null_pointers) {
     };
     EXPECT_THAT(acquiring(nullptr, "a"), is_invalid("the client is NULL"));
     EXPECT_THAT(acquiring(own, nullptr), is_invalid("the name is NULL"));
-    EXPECT_THAT(status_of([&](auto error) { return redlock_acquire(own, "a", 1000, 0, 0, nullptr, error); }),
+    EXPECT_THAT(result_of([&](auto error) { return redlock_acquire(own, "a", 1000, 0, 0, nullptr, error); }),
                 is_invalid("for the lock is NULL"));
-    EXPECT_THAT(status_of([](auto error) { return redlock_open(nullptr, nullptr, nullptr, nullptr, error); }),
+    EXPECT_THAT(result_of([](auto error) { return redlock_open(nullptr, nullptr, nullptr, nullptr, error); }),
                 is_invalid("for the client is NULL"));
-    EXPECT_THAT(status_of([](auto error) { return redlock_extend(nullptr, 1000, error); }),
+    EXPECT_THAT(result_of([](auto error) { return redlock_extend(nullptr, 1000, error); }),
                 is_invalid("the lock is NULL"));
-    EXPECT_THAT(status_of([](auto error) { return redlock_unlock(nullptr, error); }),
+    EXPECT_THAT(result_of([](auto error) { return redlock_unlock(nullptr, error); }),
                 is_invalid("the lock is NULL"));
     EXPECT_EQ(redlock_remaining_ms(nullptr), 0);
     EXPECT_EQ(redlock_fencing_token(nullptr), 0U);
@@ -126,9 +126,9 @@ TEST_F(CInput, a_list_that_lacks_a_value_is_not_read_past_its_end_and_shows_no_s
              {"nodes", "redis://:hunter2@a:port", nullptr},
              {"nodes", "redis://:hunter2@a", "password", "hunter2", nullptr},
          }) {
-        const cxx11::Status status = opening(list);
-        EXPECT_THAT(status, is_invalid(""));
-        EXPECT_THAT(status.message(), Not(HasSubstr("hunter2")));
+        const cxx11::Result result = opening(list);
+        EXPECT_THAT(result, is_invalid(""));
+        EXPECT_THAT(result.message(), Not(HasSubstr("hunter2")));
     }
 }
 

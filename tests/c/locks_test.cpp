@@ -135,7 +135,7 @@ TEST_F(CLocks, a_wait_outlasts_an_outage) {
 TEST_F(CLocks, threads_may_share_a_lock) {
     auto lock = locks.acquire("a", 60s, 0ms, REDLOCK_RENEW);
     auto extending = std::async(std::launch::async, [&] {
-        cxx11::Status last;
+        cxx11::Result last;
         while (lock.remaining() > 0ms && lock.fencing_token() > 0) last = lock.extend(60s);
         return lock.extend(60s);
     });

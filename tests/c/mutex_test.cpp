@@ -15,7 +15,7 @@ namespace {
 struct CMutex : WithClients {};
 
 template <class Call>
-[[nodiscard]] cxx11::Status thrown_by(const Call& call) {
+[[nodiscard]] cxx11::Result thrown_by(const Call& call) {
     try {
         static_cast<void>(call());
     } catch (const cxx11::Error& error) {

@@ -23,7 +23,7 @@ INTERNAL = {"detail", "promise_type", "await_resume", "rebind_executor"}
 # The same goes for these names with their members, and for this header.
 NOT_CALLED = re.compile(r"Async::Async$|Endpoints::Item|Failure::(set_|add_)|Lock::operator const bool&"
                         r"|LeaseClock::time_point::(reading|time_point)|Task::(take|operator co_await)|Token::Token"
-                        r"|hiredis::FreeReply"
+                        r"|hiredis::FreeReply|cxx11::(Error|Result|Setting)::"
                         r"|Options::defaults|make_error_code|testing::Node::Node")
 NOT_INCLUDED = {"fence_errors.hpp"}
 
@@ -96,6 +96,9 @@ def declarations(code, scope=(), is_member=False, is_public=True):
         head = simplified(head)
         if found := re.fullmatch(r"(inline )?namespace ([\w:]+)", head):
             yield from declarations(block, scope if found[1] else (*scope, *found[2].split("::")))
+        elif head == "extern":  # the functions of C get rows like those of the namespace
+            functions = (CALL.search(each) for each, _ in statements(block) if not each.startswith("typedef"))
+            yield from (("redlock", function[1]) for function in functions if function)
         elif found := TYPE.match(head):
             if block is not None:
                 yield *scope, found[2]
@@ -141,7 +144,7 @@ def problems_of(headers, page):
 def read_headers(root=ROOT):
     folder = root / check.HEADERS
     return {path.relative_to(folder).as_posix(): path.read_text(encoding="utf-8")
-            for path in folder.rglob("*.hpp") if folder / "detail" not in path.parents}
+            for path in folder.rglob("*.h*") if folder / "detail" not in path.parents}
 
 
 def main():

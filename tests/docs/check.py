@@ -23,7 +23,7 @@ MUTANTS = "tests/mutants/mutants.list"
 HEADERS = "include/redlock/"
 
 SOURCES = ("bench", "docs", "examples", "include", "src", "tests")
-ENDINGS = {".cmake", ".cpp", ".hpp", ".list", ".md", ".py", ".sh", ".txt"}
+ENDINGS = {".c", ".cmake", ".cpp", ".h", ".hpp", ".list", ".md", ".py", ".sh", ".txt"}
 
 FOLDERS_MAX = 6
 GLOSSARY_MAX = 25

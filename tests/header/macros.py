@@ -30,7 +30,7 @@ def problems_in(header: Path, macros: set[str]) -> Iterator[str]:
 
 def main() -> None:
     macros = set(re.sub("#.*", "", Path(__file__).with_suffix(".txt").read_text(encoding="utf-8")).split())
-    headers = sorted(Path(sys.argv[1]).rglob("*.hpp"))
+    headers = sorted(Path(sys.argv[1]).rglob("*.h*"))
     if not headers:
         sys.exit(f"no headers in {sys.argv[1]}")
     if problems := [problem for header in headers for problem in problems_in(header, macros)]:

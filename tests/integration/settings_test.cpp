@@ -274,5 +274,19 @@ TEST(SentinelPassword, follows_its_file_without_a_new_client) {
     EXPECT_THAT(log.lines("hunter1"), testing::IsEmpty());
 }
 
+TEST_F(GivenSettings, a_wrong_password_ends_a_wait_only_on_request) {
+    const RedisServer server{{.password = "secret"}};
+    const auto ignore = [](Level /*level*/, std::string_view /*text*/) {};
+    Settings settings = Settings::from({{"host", server.socket_path()}, {"password", "wrong"}}, {}, ignore);
+    settings.options.retry = {.base = 1ms, .cap = 1ms, .max_attempts = 3};
+    for (const bool is_requested : {false, true}) {
+        const Failure failure = Redlock{settings}.lock("name", {.wait = endless}).error();
+        EXPECT_EQ(failure, errc::unreachable);
+        EXPECT_TRUE(failure.is_login_refused());
+        EXPECT_EQ(failure.attempts(), is_requested ? 1U : 3U);
+        settings.options.fail_on_wrong_login = true;
+    }
+}
+
 }  // namespace
 }  // namespace redlock::test

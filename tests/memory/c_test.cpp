@@ -125,11 +125,11 @@ TEST_F(CShortage, the_calls_say_so_and_keep_their_code_if_only_the_message_fails
     EXPECT_THAT(endings_of(REDLOCK_OK, unlocking), IsSupersetOf({enough, said_system}));
 }
 
-TEST_F(CShortage, a_status_without_memory_keeps_its_code) {
+TEST_F(CShortage, a_result_without_memory_keeps_its_code) {
     memory::fail_after(0);
-    const cxx11::Status status{REDLOCK_LOST, "lost"};
+    const cxx11::Result result{REDLOCK_LOST, "lost"};
     memory::fail_never();
-    EXPECT_THAT(status, Is(REDLOCK_LOST, "out of memory"));
+    EXPECT_THAT(result, Is(REDLOCK_LOST, "out of memory"));
 }
 
 TEST_F(CShortage, a_lack_of_threads_or_descriptors_has_a_message_and_passes) {
