@@ -56,7 +56,7 @@ using std::chrono::milliseconds;
 // ---- codes and messages ----------------------------------------------------------------------------------
 
 /// Rewrites the remedies that name something which only C++ has.
-[[nodiscard]] static std::string in_words_of_c(std::string_view text) {
+[[nodiscard]] static const Wording& words_of_c() {
     // The log may still write during exit().
     static const Wording& wording = *new Wording{{
         {"LockOptions::wait or wait_unreachable", "the wait"},
@@ -72,7 +72,7 @@ using std::chrono::milliseconds;
         {"redlock::forever", "REDLOCK_FOREVER"},
         {"this Redlock was made before a fork; make", "the client was opened before a fork; open"},
     }};
-    return wording.of(text);
+    return wording;
 }
 
 static int report(redlock_error* error, int code, std::string_view message) noexcept {
@@ -91,7 +91,7 @@ static int report(redlock_error* error, int code, std::string_view message) noex
 /// The code stays even if no memory is left for the message.
 template <class Describe>
 static int report_described(redlock_error* error, int code, const Describe& describe) noexcept try {
-    return error == nullptr ? code : report(error, code, in_words_of_c(describe()));
+    return error == nullptr ? code : report(error, code, words_of_c().of(describe()));
 } catch (const std::bad_alloc&) {
     return report(error, code, "out of memory");
 }
@@ -179,10 +179,10 @@ static int guarded(redlock_error* error, const Call& call) noexcept {
 /// The user's log function, which the library's threads may outlive.
 class UserLog {
    public:
-    UserLog(redlock_log_fn function, void* context) noexcept : function_{function}, context_{context} {}
+    UserLog(redlock_log_fn function, void* context) : function_{function}, context_{context} {}
 
     void write(Level level, std::string_view text) {
-        const std::string line = in_words_of_c(text);
+        const std::string line = wording_.of(text);
         if (function_ == nullptr) return log_to_stderr(level, line);
         const std::lock_guard lock{mutex_};
         if (!is_closed_) function_(context_, level == Level::error ? LOG_ERR : LOG_WARNING, line.c_str());
@@ -198,7 +198,8 @@ class UserLog {
    private:
     const redlock_log_fn function_;
     void* const context_;
-    const ForkMark fork_mark_;
+    const Wording& wording_ = words_of_c();  ///< made now, so that no fork finds our thread making it
+    const ForkMark fork_mark_{};
     std::recursive_mutex mutex_;  ///< the function may close its client
     bool is_closed_ = false;
 };
@@ -242,22 +243,26 @@ class Shutdown {
     Shutdown(const Shutdown&) = delete;
     Shutdown& operator=(const Shutdown&) = delete;
     ~Shutdown() {
-        request();
         if (fork_mark_.is_forked()) {
             [[maybe_unused]] const Relay* const of_parent = relay_.release();
-        } else if (is_relayed_) {
-            relay_->thread.join();
+            return;
         }
+        request();
+        // The request that has led to this may still be under way, in a handler that nobody can join.
+        while (request_ != Request::made) std::this_thread::yield();
+        if (is_relayed_) relay_->thread.join();
     }
 
     void request() noexcept {
-        if (fork_mark_.is_forked() || is_requested_.exchange(true)) return;
+        Request none = Request::none;
+        if (fork_mark_.is_forked() || !request_.compare_exchange_strong(none, Request::under_way)) return;
         const int saved = errno;
         relay_->requested.post();
         errno = saved;
+        request_ = Request::made;
     }
 
-    [[nodiscard]] bool is_requested() const noexcept { return is_requested_; }
+    [[nodiscard]] bool is_requested() const noexcept { return request_ != Request::none; }
 
     /// Throws std::system_error if the thread cannot be started.
     [[nodiscard]] std::stop_token token() {
@@ -266,6 +271,8 @@ class Shutdown {
     }
 
    private:
+    enum class Request { none, under_way, made };
+
     /// A forked child must destroy none of these.
     struct Relay {
         Semaphore requested;
@@ -284,10 +291,10 @@ class Shutdown {
         is_relayed_ = true;
     }
 
-    const ForkMark fork_mark_;
+    const ForkMark fork_mark_{};
     std::unique_ptr<Relay> relay_ = std::make_unique<Relay>();
     std::atomic<bool> is_relayed_{false};
-    std::atomic<bool> is_requested_{false};
+    std::atomic<Request> request_{Request::none};
     std::stop_source stop_;
 };
 

@@ -49,6 +49,19 @@ TEST_F(CClosing, a_shutdown_that_races_with_the_first_wait_ends_it) {
     }
 }
 
+// A signal handler cannot be joined, so its caller sees only the effect.
+TEST_F(CClosing, a_client_may_be_closed_as_soon_as_its_shutdown_shows) {
+    for (int round = 0; round < 50; ++round) {
+        redlock_client* const own = open();
+        const std::jthread handler{[own] { redlock_shutdown(own); }};
+        redlock_lock* lock = nullptr;
+        EXPECT_TRUE(eventually(patience, [&] {
+            return redlock_acquire(own, "", 1000, 0, 0, &lock, nullptr) == REDLOCK_CANCELLED;
+        }));
+        redlock_close(own);
+    }
+}
+
 std::atomic<cxx11::Client*> signalled_client{nullptr};
 
 // ThreadSanitizer reports a handler that allocates memory or changes errno.
