@@ -5,11 +5,18 @@ cmake_minimum_required(VERSION 3.22)
 file(STRINGS include/redlock/version.hpp version_line REGEX "define REDLOCK_VERSION \"")
 string(REGEX MATCH "[0-9]+\\.[0-9]+\\.[0-9]+" version "${version_line}")
 
+set(outer_version "${CMAKE_PROJECT_VERSION}")
 project(
   redlock
   VERSION ${version}
   DESCRIPTION "Distributed locks over independent Redis masters, by the Redlock algorithm"
   LANGUAGES CXX)
+# CMake gives our version to a parent project that has none, and CPack would put it on that project's packages.
+if(NOT PROJECT_IS_TOP_LEVEL AND outer_version STREQUAL "")
+  foreach(part IN ITEMS "" _MAJOR _MINOR _PATCH _TWEAK)
+    unset(CMAKE_PROJECT_VERSION${part} CACHE)
+  endforeach()
+endif()
 
 option(REDLOCK_BUILD_TESTS "Build redlock's own tests" ${PROJECT_IS_TOP_LEVEL})
 option(REDLOCK_BUILD_BENCH "Build redlock's benchmarks (if Google Benchmark is installed)"
@@ -90,13 +97,18 @@ if(REDLOCK_BUILD_COMPILED)
                CXX_EXTENSIONS OFF
                CXX_VISIBILITY_PRESET default
                POSITION_INDEPENDENT_CODE ON)
-else()
-  include(cmake/RedlockCompiled.cmake)
 endif()
 
 if(REDLOCK_BUILD_C)
   include(cmake/RedlockCLibrary.cmake)
 endif()
+
+include(cmake/RedlockCompiled.cmake)
+foreach(library IN ITEMS redlock_compiled redlock_c_objects)
+  if(TARGET ${library} AND NOT PROJECT_IS_TOP_LEVEL)
+    redlock_keep_dialect(${library})
+  endif()
+endforeach()
 
 # redlock::module provides `import redlock;`. It needs the compiled library.
 option(REDLOCK_BUILD_MODULE "Build the C++20 module" OFF)

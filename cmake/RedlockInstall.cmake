@@ -35,6 +35,11 @@ export(
 # redlock-config.cmake expects these files in its own directory.
 set(redlock_package_files cmake/Findhiredis.cmake cmake/RedlockAsio.cmake cmake/RedlockCompiled.cmake
                           cmake/RedlockHiredis.cmake cmake/RedlockOpenTelemetry.cmake cmake/RedlockPrometheus.cmake)
+list(APPEND redlock_package_files cmake/RedlockCInProject.cmake cmake/RedlockExpressions.cmake cmake/RedlockLinks.cmake
+     cmake/RedlockProjectFlags.cmake cmake/RedlockWarnings.cmake)
+if(EXISTS "${PROJECT_SOURCE_DIR}/src/redlock_c.cpp") # a vendored copy may lack it
+  list(APPEND redlock_package_files src/redlock_c.cpp)
+endif()
 
 if(TARGET redlock_compiled)
   list(APPEND redlock_package_files cmake/RedlockModule.cmake src/redlock.cppm)

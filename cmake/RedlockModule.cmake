@@ -2,7 +2,7 @@
 # Creates redlock::module, for `import redlock;`. A compiler can import only a module that it compiled itself, in the
 # same dialect, so the user's project compiles the interface even if redlock is installed.
 cmake_policy(VERSION 3.22)
-include("${CMAKE_CURRENT_LIST_DIR}/RedlockCompiled.cmake") # for redlock_list_targets()
+include("${CMAKE_CURRENT_LIST_DIR}/RedlockLinks.cmake")
 
 # redlock_add_module(<directory of redlock.cppm> <variable>): on failure, sets the variable to the reason.
 function(redlock_add_module directory error)

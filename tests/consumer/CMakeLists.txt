@@ -117,17 +117,25 @@ if(NOT TEST consumer.module)
 endif()
 
 # Without a prebuilt library, the user's project compiles it.
-foreach(name IN ITEMS found unused packages flags store app)
-  add_test(NAME consumer.in_project.${name} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/in_project.sh" ${name}
-                                                    "${CMAKE_CURRENT_BINARY_DIR}/in_project")
-  set_tests_properties(
-    consumer.in_project.${name}
-    PROPERTIES LABELS consumer
-               TIMEOUT 300
-               PROCESSORS ${redlock_busy}
-               ENVIRONMENT "CMAKE=${CMAKE_COMMAND};${consumer_common}")
-endforeach()
-set_property(TEST consumer.in_project.found APPEND PROPERTY LABELS gate)
+function(project_cases script)
+  foreach(name IN LISTS ARGN)
+    add_test(NAME consumer.${script}.${name} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/${script}.sh" ${name}
+                                                     "${CMAKE_CURRENT_BINARY_DIR}/${script}")
+    set_tests_properties(
+      consumer.${script}.${name}
+      PROPERTIES LABELS consumer
+                 TIMEOUT 300
+                 PROCESSORS ${redlock_busy}
+                 ENVIRONMENT "CMAKE=${CMAKE_COMMAND};${consumer_common}")
+  endforeach()
+endfunction()
+project_cases(in_project found unused packages flags store app)
+project_cases(older_projects standard sanitizers links expressions policies)
+project_cases(c_target found only_c refused sanitizers exported program)
+if(TARGET redlock::tls)
+  project_cases(c_target tls)
+endif()
+set_property(TEST consumer.in_project.found consumer.c_target.found APPEND PROPERTY LABELS gate)
 set_tests_properties(consumer.in_project.store PROPERTIES FIXTURES_SETUP redlock_store)
 set_tests_properties(consumer.in_project.app PROPERTIES FIXTURES_REQUIRED redlock_store)
 

@@ -259,7 +259,7 @@ wrong_component)
         -DREDLOCK_COMPONENTS=tsl 2>&1); then
         fail 'found the misspelt component tsl'
     fi
-    grep -q "no component 'tsl'; the components are asio, boost_asio, compiled, module, opentelemetry, prometheus and tls" <<<"$(tr '\n' ' ' <<<"$output" | tr -s ' ')" ||
+    grep -q "no component 'tsl'; the components are asio, boost_asio, c, c_static, compiled, module, opentelemetry, prometheus and tls" <<<"$(tr '\n' ' ' <<<"$output" | tr -s ' ')" ||
         fail "failed for the wrong reason: $output"
     ;;
 wrong_version)

@@ -1,89 +1,12 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Tests the compiled library that a user's project builds: in_project.sh <case> <scratch directory>. ctest sets CXX and
-# CMAKE as for check.sh. The cases "store" and "app" compile the library, and "app" uses what "store" has installed in
-# the same directory. The others only configure.
+# Tests the compiled library that a user's project builds: in_project.sh <case> <scratch directory>. The cases "store"
+# and "app" compile the library, and "app" uses what "store" has installed in the same directory. The others only
+# configure.
 # shellcheck disable=SC2016  # the variables in single quotes are CMake's
 set -euo pipefail
-
-case_name=$1
-mkdir -p -- "$2"
-root=$(cd -- "$2" && pwd)
-scratch="$root/redlock $case_name" # every path has a space
-here=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")" && pwd)
-source_dir=$(cd -- "$here/../.." && pwd)
-cmake=${CMAKE:-cmake}
-prefix=$scratch/prefix
-build=$scratch/build
-export CMAKE_GENERATOR=Ninja
-
-rm -rf -- "$scratch"
-mkdir -p -- "$scratch"
-
-fail() {
-    printf 'FAILED: %s\n' "$*" >&2
-    exit 1
-}
-
-# Installs a copy of redlock without src/, and moves the result. Nothing may be compiled.
-install_redlock() {
-    mkdir -- "$scratch/redlock"
-    cp -R -- "$source_dir"/{CMakeLists.txt,LICENSE,cmake,include} "$scratch/redlock"
-    "$cmake" -S "$scratch/redlock" -B "$scratch/package" -DREDLOCK_BUILD_{TESTS,BENCH,EXAMPLES}=OFF -DCMAKE_INSTALL_LIBDIR=lib
-    "$cmake" --build "$scratch/package"
-    "$cmake" --install "$scratch/package" --prefix "$scratch/first place"
-    mv -- "$scratch/first place" "$prefix"
-    if find "$scratch/package" -name '*.cpp.o' | grep . >&2; then fail 'redlock compiles the files above by default'; fi
-} >/dev/null
-
-# project <line...>: starts a project that has these lines, with the source file main.cpp.
-project() {
-    rm -rf -- "$scratch/user" "$build"
-    mkdir -- "$scratch/user"
-    echo 'int main() {}' >"$scratch/user/main.cpp"
-    printf '%s\n' "cmake_minimum_required(VERSION ${minimum:-3.22})" "project(user ${language:-CXX})" "$@" \
-        >"$scratch/user/CMakeLists.txt"
-}
-
-# directory <name> <line...>: gives the project a directory.
-directory() {
-    mkdir -- "$scratch/user/$1"
-    cp -- "$scratch/user/main.cpp" "$scratch/user/$1"
-    printf '%s\n' "${@:2}" >"$scratch/user/$1/CMakeLists.txt"
-}
-
-# try_configure <cmake argument...>: sets $output, in one line.
-try_configure() {
-    output=$("$cmake" -S "$scratch/user" -B "$build" -DCMAKE_PREFIX_PATH="$prefix" "$@" 2>&1 | tr -s '\n ' ' ')
-}
-
-configure() {
-    try_configure "$@" || fail "$output"
-    [[ $output != *'CMake Warning'* ]] || fail "$output"
-}
-
-# expect_error <text> <cmake argument...>
-expect_error() {
-    if try_configure "${@:2}"; then fail "it configures, instead of saying: $1"; fi
-    [[ $output == *"$1"* ]] || fail "failed for the wrong reason: $output"
-}
-
-# Prints the commands of the default build that compile the library. The arguments are for ninja.
-library_commands() { ninja -C "$build" "$@" -t commands | grep -E ' -c .*/redlock[.]cpp' || true; }
-
-# expect_library <flag...>: the default build compiles the library once, with these flags. "!" in front forbids one.
-expect_library() {
-    local command flag
-    command=$(library_commands -f "${ninja_file:-build.ninja}")
-    [[ $(grep -c . <<<"$command") -eq 1 ]] || fail "the library is not compiled once: $command"
-    for flag in "$@"; do
-        if [[ $flag == '!'* ]]; then
-            [[ $command != *"${flag#!}"* ]] || fail "the library gets ${flag#!}: $command"
-        else
-            [[ $command == *" $flag "* ]] || fail "the library does not get $flag: $command"
-        fi
-    done
-}
+# shellcheck source=tests/consumer/projects.sh
+source "$(dirname -- "${BASH_SOURCE[0]}")/projects.sh"
 
 # Runs a program that was built with TSan. Old versions of TSan fail with the address randomisation of new kernels.
 run_with_node() {
@@ -96,10 +19,6 @@ expect_instrumented() {
     [[ $(find "$build" -name redlock.cpp.o | wc -l) -eq 1 ]] || fail 'the library is not compiled once'
     [[ $(find "$build" -name redlock.cpp.o -exec nm -u {} +) == *__tsan_read* ]] || fail 'the library is built without TSan'
 }
-
-find_it='find_package(redlock REQUIRED COMPONENTS compiled)'
-add_it="add_subdirectory(\"$scratch/redlock\" redlock)"
-app=('add_executable(app main.cpp)' 'target_link_libraries(app PRIVATE redlock::compiled)')
 
 case $case_name in
 found)
@@ -210,14 +129,14 @@ flags)
     project 'set(CMAKE_CXX_CLANG_TIDY some-linter)' 'set(CMAKE_UNITY_BUILD ON)' "$find_it" \
         'add_compile_options(-Werror -Wpadded -fno-exceptions)' "${app[@]}"
     configure
-    expect_library '-fno-exceptions -w -fexceptions' '!some-linter'
+    expect_library '-fexceptions -w -Wno-error -MD' '!some-linter'
 
     # The flags of one target do not reach the library. CMake warns until the user passes them on.
     own=("$find_it" "${app[@]}" 'add_library(checks INTERFACE)' 'target_link_libraries(app PRIVATE checks)'
         'target_compile_options(checks INTERFACE -fsanitize=undefined,thread)' 'target_compile_definitions(checks INTERFACE _GLIBCXX_DEBUG)')
     project "${own[@]}"
     try_configure || fail "$output"
-    [[ $output == *'app is compiled with [-fsanitize=thread;_GLIBCXX_DEBUG]'* ]] || fail "no warning: $output"
+    [[ $output == *'app is compiled with [-fsanitize=thread;-fsanitize=undefined;_GLIBCXX_DEBUG]'* ]] || fail "no warning: $output"
     project "${own[@]}" 'target_link_libraries(redlock_in_project PRIVATE checks)'
     configure
     expect_library '-fsanitize=undefined,thread' -D_GLIBCXX_DEBUG

@@ -53,5 +53,7 @@ with_cmake() {
 
 leg_cmake() {
     with_conda cmake=3.22.3 with_cmake
+    # The last CMake that accepts old policies. Since 3.26, a project's options follow CMake's own -std.
+    with_conda cmake=3.31.8 with_cmake
     with_conda cmake=4.4.4 with_cmake
 }

@@ -47,6 +47,7 @@ if(REDLOCK_BUILD_COMPILED)
 else()
   list(APPEND expected_targets redlock_in_project)
 endif()
+list(APPEND expected_targets redlock_c_in_project)
 if(TARGET redlock_tls) # exists if OpenSSL is found
   list(INSERT expected_targets 1 redlock_tls)
 endif()

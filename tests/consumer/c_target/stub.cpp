@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+// Stands in for src/redlock_c.cpp, which takes long to compile. It needs the same: C++20, exceptions, threads
+// and hiredis.
+#include <hiredis/hiredis.h>
+#include <redlock/c.h>
+
+#include <exception>
+#include <stdexcept>
+#include <thread>
+
+int redlock_version() {
+    std::jthread{[] { redisReaderFree(redisReaderCreate()); }}.join();
+    try {
+        throw std::runtime_error{"!"};
+    } catch (const std::exception& error) {
+        return *error.what() == '!' ? REDLOCK_C_VERSION : 0;
+    }
+}
