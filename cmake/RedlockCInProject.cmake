@@ -66,7 +66,8 @@ function(redlock_set_c_flags)
   string(REGEX REPLACE "([;:]|^)-W[a-z][a-z][^;>, ]*" "\\1-w" options "${options}")
   set_property(TARGET redlock_c_in_project PROPERTY COMPILE_OPTIONS "${options}")
   # clang links the runtime of these two checks only into C++ programs.
-  redlock_keep_dialect(redlock_c_in_project -w -Wno-error "$<$<CXX_COMPILER_ID:Clang,AppleClang>:-fno-sanitize=function,vptr>")
+  redlock_keep_dialect(redlock_c_in_project -w -Wno-error -fno-sanitize=vptr
+                       "$<$<CXX_COMPILER_ID:Clang,AppleClang>:-fno-sanitize=function>")
 endfunction()
 
 # redlock::c names the library's file, and not its target. Otherwise CMake would link a C program as C++: without

@@ -20,6 +20,7 @@ endfunction()
 # Gives a directory's CMAKE_<language>_FLAGS, with those of the configuration.
 function(redlock_get_language_flags directory config language result)
   redlock_get_build_type("${directory}" ${config} build_type)
+  string(TOUPPER "${build_type}" build_type)
   get_directory_property(common DIRECTORY "${directory}" DEFINITION CMAKE_${language}_FLAGS)
   get_directory_property(specific DIRECTORY "${directory}" DEFINITION CMAKE_${language}_FLAGS_${build_type})
   string(STRIP "${common} ${specific}" flags)

@@ -59,6 +59,9 @@ only_c)
         directory dependencies "$find_it"
         build_and_run
     done
+    minimum=3.5 project "$find_it" 'enable_language(CXX)' "${c_app[@]}" 'add_executable(other main.cpp)' \
+        'target_link_libraries(other redlock::c)'
+    build_and_run -G 'Unix Makefiles'
     project 'add_definitions(-std=gnu11 -Werror -Wstrict-prototypes)' "$find_it" "${c_app[@]}"
     configure
     "$cmake" --build "$build" -j 1
@@ -103,9 +106,15 @@ sanitizers)
         build_and_run
         expect_library -fsanitize=address,undefined '!-std=c99'
     done
+    language=C project "$find_it" 'set(CMAKE_C_FLAGS -fsanitize=thread)' 'add_library(objects OBJECT main.c)' \
+        'add_executable(app $<TARGET_OBJECTS:objects>)' "${c_app[1]}"
+    configure
+    expect_library -fsanitize=thread
     if command -v clang >/dev/null; then
         language=C project 'add_compile_options(-std=c99 -fsanitize=undefined)' 'add_link_options(-fsanitize=undefined)' "$find_it" "${c_app[@]}"
         CC=clang CXX=clang++ build_and_run
+        rm -r -- "$build"
+        CC=clang build_and_run
     fi
 
     # A C++ program without the sanitizer must still link.

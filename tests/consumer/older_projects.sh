@@ -103,12 +103,13 @@ sanitizers)
             "$(program quoted $name '"SHELL:-g -fsanitize=address"')" \
             "$(program debug $name '"$<$<AND:$<CONFIG:Release,debug>,$<NOT:$<BOOL:OFF>>>:-g;-fsanitize=address>"')" \
             "$(program chosen $name '$<IF:$<COMPILE_LANGUAGE:CXX>,-fsanitize=address$<COMMA>undefined,-g>')" \
+            "$(program compared $name '$<$<AND:$<STREQUAL:$<CONFIG>,Debug>,$<STREQUAL:$<LOWER_CASE:$<CONFIG>>,debug>>:-fsanitize=address>')" \
             "$(program unknown $name '$<$<TARGET_EXISTS:plain>:-fsanitize=address>')" \
             "$(program never $name '$<$<'{CONFIG:Release,BOOL:OFF,BOOL:,COMPILE_LANGUAGE:C,CXX_COMPILER_ID:MSVC,PLATFORM_ID:Windows}'>:-fsanitize=address>' \
                 '$<$<'{STREQUAL:a\,b,OR:0\,0,COMPILE_LANG_AND_ID:CXX\,MSVC,'VERSION_LESS:$<CXX_COMPILER_VERSION>,5'}'>:-fsanitize=thread>' \
                 '$<IF:$<CONFIG:Debug>,-g,-fsanitize=memory>' '$<INSTALL_INTERFACE:-fsanitize=address>')" \
             "$(program property $name)" 'set_property(TARGET property PROPERTY COMPILE_FLAGS -fsanitize=address)'
-        expect_warnings address undefined thread memory half quoted debug chosen unknown property
+        expect_warnings address undefined thread memory half quoted debug chosen compared unknown property
     done
 
     # Spelling, order and details do not count.

@@ -17,11 +17,10 @@ int main(int argc, char** argv) {
 
     const auto ours = locks.lock("ours", {.ttl = 1min});
     redlock_lock* theirs = nullptr;
-    const bool excludes =
-        ours && redlock_acquire(client, "ours", 60'000, 0, 0, &theirs, nullptr) == REDLOCK_CONTENDED &&
-        redlock_acquire(client, "theirs", 60'000, 5'000, 0, &theirs, nullptr) == REDLOCK_OK &&
-        !locks.lock("theirs", {.ttl = 1min});
+    const int refusal = redlock_acquire(client, "ours", 60'000, 0, 0, &theirs, nullptr);
+    const int grant = redlock_acquire(client, "theirs", 60'000, 5'000, 0, &theirs, nullptr);
+    const auto second = locks.lock("theirs", {.ttl = 1min});
     redlock_lock_free(theirs);
     redlock_close(client);
-    return excludes ? 0 : 1;
+    return ours && refusal == REDLOCK_CONTENDED && grant == REDLOCK_OK && !second ? 0 : 1;
 }
