@@ -25,12 +25,10 @@ prefix=$directory/prefix
 start_servers a b c
 
 sanitizer=()
+[[ $variant != @(address|thread) ]] || sanitizer=("-fsanitize=$variant")
+# Older sanitizers fail if the kernel randomises too many address bits.
 launcher=()
-if [[ $variant == @(address|thread) ]]; then
-    sanitizer=("-fsanitize=$variant")
-    # Older runtimes fail if the kernel randomises too many address bits.
-    if setarch -R true 2>/dev/null; then launcher=(setarch -R); fi
-fi
+if setarch -R true 2>/dev/null; then launcher=(setarch -R); fi
 strict=(-pedantic -Wall -Wextra -Wconversion -Wshadow -Werror "${sanitizer[@]}")
 
 if [[ $variant != installed ]]; then
@@ -94,9 +92,21 @@ for source in loop.c callbacks.cpp mutex.cpp; do
     run "${site}_static" static
 done
 
-if [[ $variant == without_tls ]]; then
-    # The prebuilt library does not suit a project that asks for TLS, so that project builds its own.
-    sed -i 's/COMPONENTS c)/COMPONENTS c tls)\nif(NOT TARGET redlock_c_in_project)\nmessage(FATAL_ERROR "no TLS")\nendif()\nreturn()/' \
-        sites/CMakeLists.txt
-    "$cmake" cmake-C-CXX
-fi
+# builds_its_own <components> <cmake argument...>: the prebuilt library must not be used for this project.
+builds_its_own() {
+    mkdir -p own
+    printf '%s\n' 'cmake_minimum_required(VERSION 3.22)' 'project(own C)' "find_package(redlock REQUIRED COMPONENTS $1)" \
+        'get_target_property(type redlock_c_in_project TYPE)' >own/CMakeLists.txt
+    "$cmake" -S own -B own/build "-DCMAKE_PREFIX_PATH=$prefix" "${@:2}" || fail "the prebuilt library is used for $*"
+}
+
+case $variant in
+without_tls) builds_its_own 'c tls' ;;
+installed)
+    # The two remedies for ThreadSanitizer's false reports.
+    builds_its_own c -DCMAKE_C_FLAGS=-fsanitize=thread
+    "$cxx" -std=c++11 -fsanitize=thread "${flags[@]}" sites/mutex.cpp "${shared[@]}" -o suppressed
+    echo 'race:libredlock-c.so' >suppressions
+    LD_LIBRARY_PATH=$libdir TSAN_OPTIONS=suppressions=suppressions run suppressed shared
+    ;;
+esac
