@@ -20,7 +20,7 @@ toolchain_libcxx() {
 
 toolchain_newest_gcc() {
     native gxx_linux-64=16.2.0
-    cc=("$conda/bin/x86_64-conda-linux-gnu-gcc")
+    cc=("$conda/bin/x86_64-conda-linux-gnu-gcc" "-Wl,-rpath-link,$conda/lib") # for the libstdc++ of libredlock-c.so
     cxx=("$conda/bin/x86_64-conda-linux-gnu-g++")
 }
 
