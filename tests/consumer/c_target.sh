@@ -110,11 +110,13 @@ sanitizers)
         'add_executable(app $<TARGET_OBJECTS:objects>)' "${c_app[1]}"
     configure
     expect_library -fsanitize=thread
-    if command -v clang >/dev/null; then
+    if clang -fsanitize=undefined "$scratch/user/main.c" -o "$scratch/probe" 2>/dev/null; then
         language=C project 'add_compile_options(-std=c99 -fsanitize=undefined)' 'add_link_options(-fsanitize=undefined)' "$find_it" "${c_app[@]}"
         CC=clang CXX=clang++ build_and_run
         rm -r -- "$build"
         CC=clang build_and_run
+    else
+        echo 'not tried: clang with UBSan'
     fi
 
     # A C++ program without the sanitizer must still link.
@@ -151,6 +153,27 @@ exported)
         'file(GENERATE OUTPUT usage CONTENT "$<TARGET_PROPERTY:common,INTERFACE_INCLUDE_DIRECTORIES>")'
     build_and_run
     expect_library -DCOMMON
+    ;;
+prebuilt)
+    language=C
+    project 'find_package(redlock REQUIRED COMPONENTS c_static)'
+    expect_error 'c_static needs a library that was built with REDLOCK_BUILD_C'
+
+    # The package was configured with the library, but that part is not installed.
+    "$cmake" "$scratch/package" -DREDLOCK_BUILD_C=ON >/dev/null
+    "$cmake" --install "$scratch/package" --prefix "$prefix" --component redlock-dev >/dev/null
+    project "$find_it" "${c_app[@]}"
+    configure
+    expect_library
+
+    "$cmake" --build "$scratch/package" -j 1
+    for name in c c_static; do
+        link=("${c_app[0]}" "target_link_libraries(app PRIVATE redlock::$name)")
+        project "find_package(redlock REQUIRED COMPONENTS $name)" "${link[@]}"
+        CXX=/no/compiler build_and_run -DCMAKE_PREFIX_PATH= -Dredlock_DIR="$scratch/package"
+        project "$add_it" "${link[@]}"
+        build_and_run -DREDLOCK_BUILD_C=ON
+    done
     ;;
 tls)
     language=C

@@ -8,6 +8,9 @@
 #include <stdexcept>
 #include <thread>
 
+#ifdef REDLOCK_C_EXPORT
+[[gnu::visibility("default")]]
+#endif
 int redlock_version() {
     std::jthread{[] { redisReaderFree(redisReaderCreate()); }}.join();
     try {
