@@ -24,3 +24,6 @@ foreach(source IN LISTS sources)
     target_link_libraries(${site}_${library} PRIVATE redlock::${library} Threads::Threads)
   endforeach()
 endforeach()
+
+# A C program must be linked as C, or the link lacks CMAKE_C_FLAGS.
+target_link_options(loop_c_static PRIVATE $<$<LINK_LANGUAGE:CXX>:--wrongly-linked-as-cxx>)
