@@ -105,3 +105,21 @@ function(redlock_warn_of_other_flags name library config users)
                     "target ${library}${header_only}.")
   endforeach()
 endfunction()
+
+# Warns once of each user of the prebuilt C library that has ThreadSanitizer. The other sanitizers work with it.
+function(redlock_warn_of_false_races config)
+  get_property(is_unsanitized GLOBAL PROPERTY redlock_c_is_unsanitized)
+  if(NOT is_unsanitized)
+    return()
+  endif()
+  foreach(user IN LISTS ARGN)
+    redlock_list_critical_flags(${user} ${config} sanitizers macros)
+    get_property(has_warned GLOBAL PROPERTY "redlock warned redlock::c ${user}")
+    if("-fsanitize=thread" IN_LIST sanitizers AND NOT has_warned)
+      set_property(GLOBAL PROPERTY "redlock warned redlock::c ${user}" TRUE)
+      message(WARNING "${user} is compiled with [-fsanitize=thread], but links redlock's prebuilt C library, in which it "
+                      "would report false races. Set that flag before find_package(redlock), and link redlock::c. Your "
+                      "project then builds the library itself, with g++ 11, clang++ 14 or later.")
+    endif()
+  endforeach()
+endfunction()

@@ -115,6 +115,9 @@ sanitizers)
         CC=clang CXX=clang++ build_and_run
         rm -r -- "$build"
         CC=clang build_and_run
+        # g++ lacks this check.
+        language=C project 'string(APPEND CMAKE_C_FLAGS " -fsanitize=integer")' "$find_it" "${c_app[@]}"
+        (unset CXX && CC=clang build_and_run)
     else
         echo 'not tried: clang with UBSan'
     fi
@@ -173,6 +176,12 @@ prebuilt)
         CXX=/no/compiler build_and_run -DCMAKE_PREFIX_PATH= -Dredlock_DIR="$scratch/package"
         project "$add_it" "${link[@]}"
         build_and_run -DREDLOCK_BUILD_C=ON
+
+        # ThreadSanitizer comes too late to choose another library.
+        project "find_package(redlock REQUIRED COMPONENTS $name)" "${link[@]}" 'target_compile_options(app PRIVATE -fsanitize=thread)' \
+            'add_executable(other main.c)' 'target_compile_options(other PRIVATE -fsanitize=address)' \
+            "target_link_libraries(other PRIVATE redlock::$name)"
+        prefix=$scratch/package expect_warnings app
     done
     ;;
 tls)
