@@ -44,7 +44,8 @@ struct Secret {
     if (secret.bytes.size() > credential_max)
         throw std::invalid_argument{secret.source + " has more than 16384 bytes"};
     if (secret.bytes.find('\0') != npos) throw std::invalid_argument{secret.source + " contains a NUL byte"};
-    return secret.bytes.empty() ? Readings{} : Readings{{unwrapped(user, false), secret.bytes}};
+    if (secret.bytes.empty()) return {};
+    return Readings{{unwrapped(user, false), secret.bytes}};
 }
 
 /// Returns up to three readings, from the most likely to the most literal; none if there is no password.
