@@ -6,6 +6,7 @@
 //     if (auto lock = locks.acquire("orders/42", seconds{10}, seconds{2})) pay(lock.fencing_token());
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <cstdint>
@@ -77,9 +78,11 @@ class Lock {
     explicit operator bool() const& noexcept { return remaining().count() > 0; }
     explicit operator bool() const&& = delete;  // give it a name
 
-    /// Return the outcome of Client::acquire(), as a Result does.
-    int code() const noexcept { return acquired_.code(); }
-    const char* message() const noexcept { return acquired_.message(); }
+    /// Return why the Lock is false: the failure of Client::acquire(), or else REDLOCK_LOST.
+    int code() const noexcept { return is_over() ? REDLOCK_LOST : acquired_.code(); }
+    const char* message() const noexcept {
+        return is_over() ? "lost: the lock has expired, or was lost or released" : acquired_.message();
+    }
 
     /// These call redlock_remaining_ms() and redlock_fencing_token().
     std::chrono::milliseconds remaining() const noexcept {
@@ -108,11 +111,14 @@ class Lock {
 
     Lock(redlock_lock* handle, Result acquired) noexcept : handle_{handle}, acquired_{std::move(acquired)} {}
 
+    bool is_over() const noexcept { return acquired_ && !*this; }
+
     std::unique_ptr<redlock_lock, Free> handle_;
     Result acquired_;
 };
 
-/// A name and a value for redlock_open(). A null pointer, as from std::getenv(), counts as an empty string.
+/// A name and a value for redlock_open(). The value is a string or an int. A null pointer, as from
+/// std::getenv(), counts as an empty string.
 class Setting {
    public:
     template <class Name, class Value>
@@ -124,6 +130,8 @@ class Setting {
    private:
     friend class Client;
 
+    static std::string text_of(int number) { return std::to_string(number); }
+    static std::string text_of(unsigned number) { return std::to_string(number); }
     static std::string text_of(const char* text) { return text != nullptr ? text : ""; }
     template <class String>
     static auto text_of(const String& text) -> decltype(std::string(text.data(), text.size())) {
@@ -208,7 +216,7 @@ class Client {
     Result opened_;
 };
 
-/// Thrown by a Mutex that can never be locked.
+/// Thrown by a Mutex that cannot be locked.
 class __attribute__((visibility("default"))) Error : public std::runtime_error {
    public:
     Error(int its_code, const char* message)
@@ -221,7 +229,7 @@ class __attribute__((visibility("default"))) Error : public std::runtime_error {
     int code_;
 };
 
-// A program may have files of both kinds, and each must get its own Mutex.
+// A program may have files of both kinds, and each must get its own Mutex. Keep their layouts equal.
 #ifdef __cpp_exceptions
 inline namespace throwing {
 #else
@@ -235,22 +243,31 @@ class Mutex {
     Mutex(Client& locks, std::string name, std::chrono::milliseconds ttl = std::chrono::seconds{10})
         : locks_(locks), name_{std::move(name)}, ttl_{ttl} {}
 
-    /// Waits without a limit, also through an outage and after Client::shutdown(). If a wait must end, use
-    /// Client::acquire(). Throws Error for a bad setting, name or ttl, for a login that has never worked, for
-    /// REDLOCK_SYSTEM, and if this thread holds the mutex. Without exceptions, it prints that and aborts.
+    /// Waits without a limit, also through an outage. Throws Error for a bad setting, name or ttl, for a
+    /// login that has never worked, for REDLOCK_SYSTEM, and if this thread holds the mutex. Without
+    /// exceptions, it prints that and aborts.
+    ///
+    /// After Client::shutdown() it waits for one more ttl in all, so that work can finish. From then on it
+    /// tries once, and throws Error with REDLOCK_CANCELLED if that fails. Without exceptions, it waits on.
     void lock() {
         if (is_held_here()) fail(REDLOCK_INVALID_ARGUMENT, "this thread already holds the mutex");
         std::unique_lock<std::mutex> turn{threads_};
-        if (!enter(turn, endless, REDLOCK_IGNORE_CANCEL)) fail(held_.code(), held_.message());
+        if (enter(turn, endless, 0)) return;
+        if (held_.code() != REDLOCK_CANCELLED) fail(held_.code(), held_.message());
+        if (!enter(turn, wait_after_shutdown(), REDLOCK_IGNORE_CANCEL))
+            fail(REDLOCK_CANCELLED, held_.message());
     }
 
-    /// Tries once. Returns false if the lock is held or the servers fail, and after Client::shutdown(); to
-    /// learn which, use Client::acquire(). Fails as lock() does for a bad setting, name or ttl.
+    /// Tries once. Returns false if the lock is held or the servers fail; to learn which, use
+    /// Client::acquire(). After Client::shutdown() it returns false too, unless this thread holds another
+    /// Mutex. Fails as lock() does for a bad setting, name or ttl.
     __attribute__((warn_unused_result)) bool try_lock() {
         if (is_held_here()) return false;
         std::unique_lock<std::mutex> turn{threads_, std::try_to_lock};
         if (!turn) return false;
-        if (enter(turn, std::chrono::milliseconds{0}, 0)) return true;
+        // If this always failed after a shutdown, std::lock() on two mutexes would spin for ever.
+        const std::uint32_t flags = held_by_this_thread() > 0 ? REDLOCK_IGNORE_CANCEL : 0;
+        if (enter(turn, std::chrono::milliseconds{0}, flags)) return true;
         if (!locks_ || held_.code() == REDLOCK_INVALID_ARGUMENT) fail(held_.code(), held_.message());
         return false;
     }
@@ -258,6 +275,7 @@ class Mutex {
     /// Releases the lock as the destructor of a Lock does. Only the thread that locked the mutex may call it.
     void unlock() noexcept {
         held_ = Lock{};
+        --held_by_this_thread();
         holder_ = std::thread::id{};
         threads_.unlock();
     }
@@ -266,13 +284,28 @@ class Mutex {
     const Lock& held() const noexcept { return held_; }
 
    private:
-    [[noreturn]] static void fail(int code, const char* message) {
 #ifdef __cpp_exceptions
-        throw Error{code, message};
+    static constexpr bool can_throw = true;
+    [[noreturn]] static void fail(int code, const char* message) { throw Error{code, message}; }
 #else
+    static constexpr bool can_throw = false;
+    [[noreturn]] static void fail(int code, const char* message) {
         std::fprintf(stderr, "redlock: %s (code %d)\n", message, code);
         std::abort();
+    }
 #endif
+
+    /// All threads share one ttl, or each would wait its own behind the others.
+    std::chrono::milliseconds wait_after_shutdown() noexcept {
+        const auto now = std::chrono::steady_clock::now();
+        shut_down_at_ = std::min(shut_down_at_, now);
+        const auto spent = std::chrono::duration_cast<std::chrono::milliseconds>(now - shut_down_at_);
+        return can_throw ? std::max(ttl_, spent) - spent : endless;
+    }
+
+    static int& held_by_this_thread() noexcept {
+        static thread_local int count = 0;
+        return count;
     }
 
     bool is_held_here() const noexcept { return holder_.load() == std::this_thread::get_id(); }
@@ -280,8 +313,10 @@ class Mutex {
     bool enter(std::unique_lock<std::mutex>& turn, std::chrono::milliseconds wait,
                std::uint32_t flags) noexcept {
         held_ = locks_.acquire(name_, ttl_, wait, flags | REDLOCK_RENEW);
-        if (held_.code() != REDLOCK_OK) return false;
+        const int code = held_.code();
+        if (code != REDLOCK_OK && code != REDLOCK_LOST) return false;  // a pause may have lost it already
         holder_ = std::this_thread::get_id();
+        ++held_by_this_thread();
         turn.release();
         return true;
     }
@@ -292,6 +327,7 @@ class Mutex {
     std::mutex threads_;  ///< keeps other threads away from held_, even if the lock is lost
     std::atomic<std::thread::id> holder_{std::thread::id{}};
     Lock held_;
+    std::chrono::steady_clock::time_point shut_down_at_ = std::chrono::steady_clock::time_point::max();
 };
 
 }  // namespace throwing or aborting

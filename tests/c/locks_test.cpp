@@ -92,6 +92,7 @@ TEST_F(CLocks, only_a_renewed_lock_outlasts_its_ttl_even_after_its_client_is_clo
     { const cxx11::Client closing = std::move(locks); }
     ASSERT_TRUE(eventually(patience, [&] { return !server.get("plain"); }));
     EXPECT_FALSE(plain);
+    EXPECT_THAT(plain, Is(REDLOCK_LOST, "has expired"));
     EXPECT_THAT(plain.unlock(), Is(REDLOCK_LOST, "'plain'"));
     EXPECT_TRUE(renewed);
     EXPECT_THAT(renewed.extend(60s), is_ok());

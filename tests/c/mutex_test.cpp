@@ -77,6 +77,36 @@ TEST(CMutexDeathTest, it_aborts_only_in_a_file_without_exceptions) {
                 "redlock: setting number 1 has an unknown name");
 }
 
+TEST_F(CMutex, a_shutdown_fails_a_try_but_lets_std_lock_end) {
+    cxx11::Mutex one{locks, "a"};
+    cxx11::Mutex other{locks, "b"};
+    locks.shutdown();
+    {
+        const std::lock_guard first{one};
+        ASSERT_TRUE(other.try_lock());
+        other.unlock();
+    }
+    { const std::scoped_lock both{one, other}; }
+    EXPECT_FALSE(one.try_lock());
+}
+
+TEST_F(CMutex, after_a_shutdown_it_waits_for_one_more_ttl_or_without_exceptions_for_ever) {
+    auto held = rival.acquire("a", 60s);
+    cxx11::Mutex mutex{locks, "a", 100ms};
+    auto throwing = std::async(std::launch::async, [&] { return thrown_by([&] { mutex.lock(); }); });
+    EXPECT_TRUE(has_waiter("a"));
+    locks.shutdown();
+    auto waiting = std::async(std::launch::async, [&] { lock_without_exceptions(locks); });
+    EXPECT_THAT(throwing.get(), Is(REDLOCK_CANCELLED, "'a'"));
+    EXPECT_EQ(waiting.wait_for(1500ms), std::future_status::timeout);  // its ttl is a second
+    const auto began = std::chrono::steady_clock::now();
+    for (int call = 0; call < 100; ++call)
+        EXPECT_THAT(thrown_by([&] { mutex.lock(); }), Is(REDLOCK_CANCELLED, ""));
+    EXPECT_LT(std::chrono::steady_clock::now() - began, 50 * 100ms);
+    held = {};
+    waiting.get();
+}
+
 TEST_F(CMutex, its_holder_cannot_lock_it_again) {
     cxx11::Mutex mutex{locks, "a"};
     const std::lock_guard guard{mutex};

@@ -21,9 +21,8 @@ namespace {
 TEST(CSettings, a_password_is_literal_and_the_options_are_the_recommended_ones) {
     const char* const secret = "p@ss/w#rd%,";
     RedisServer server{{.tcp = true, .password = secret}};
-    cxx11::Client locks{{"host", "127.0.0.1"},
-                        {"port", std::to_string(server.port())},
-                        {"password", std::string_view{secret}}};
+    cxx11::Client locks{
+        {"host", "127.0.0.1"}, {"port", server.port()}, {"password", std::string_view{secret}}};
     const auto lock = locks.acquire("a", 60s);
     ASSERT_THAT(lock, is_ok());
     EXPECT_THAT(server.get("a").value(), HasSubstr(":" + std::to_string(::getpid())));
