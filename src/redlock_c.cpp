@@ -61,7 +61,7 @@ using std::chrono::milliseconds;
     static const Wording& wording = *new Wording{{
         {"LockOptions::wait or wait_unreachable", "the wait"},
         {"LockOptions::wait and wait_unreachable are", "wait is"},
-        {"raise Options::quorum_timeout, and the ttl to ten times that", "raise the ttl to 10 s"},
+        {"raise Options::quorum_timeout, and the ttl to ten times that", "move Redis closer"},
         {"raise Options::quorum_timeout", "move Redis closer"},
         {"raise Options::backlog, or make fewer concurrent calls", "make fewer concurrent calls"},
         {"within Options::connect_timeout", "within a second"},
@@ -69,6 +69,8 @@ using std::chrono::milliseconds;
          "use another service"},
         {"check(name), with the name of a resource", "redlock check NAME, with the name of a lock"},
         {"pass redlock::openssl_tls to Settings", "the setting ca if its CA is private"},
+        {"point the include path and the library path at the same hiredis",
+         "build redlock's C library with the hiredis that your program links (docs/reference/builds.md)"},
         {"redlock::forever", "REDLOCK_FOREVER"},
         {"this Redlock was made before a fork; make", "the client was opened before a fork; open"},
     }};

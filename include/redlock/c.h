@@ -18,7 +18,8 @@
  * Strings:  they end with NUL, and are copied. You free nothing but the two kinds of handle.
  * NULL:     every function accepts a NULL handle. One that returns a code says that it is invalid.
  * Threads:  any threads may use a handle at the same time, until one closes or frees it. No call is a
- *           cancellation point. The library's own threads receive no signals.
+ *           cancellation point. A call needs up to 64 KiB of stack. The library's own threads receive no
+ *           signals.
  * Signals:  a handler may call only redlock_shutdown().
  * Forks:    a child must open its own client. Its calls on inherited handles fail as invalid. It may close
  *           and free them, which releases nothing.
@@ -48,7 +49,7 @@ enum {
     REDLOCK_LOST = 5,             /* the lock has expired or is gone, so somebody else may have held it */
     REDLOCK_UNKNOWN = 6,          /* no answer: the call may or may not have taken effect */
     REDLOCK_INVALID_ARGUMENT = 7, /* this call can never succeed */
-    REDLOCK_SYSTEM = 100,         /* no memory, thread or descriptor is left, or a file cannot be read */
+    REDLOCK_SYSTEM = 100,         /* no memory, thread or descriptor; an unreadable file; another hiredis */
     REDLOCK_LOGIN_REFUSED = 101   /* the user or the password is wrong or missing */
 };
 
@@ -69,13 +70,14 @@ typedef void (*redlock_log_fn)(void* context, int priority, const char* line);
 
 /* Creates a client. Use one for the whole process. It connects on first use, and reconnects by itself.
  *
- * `settings` has names and values in turn, and then NULL. These are the usual ones:
+ * `settings` has names and values in turn, and then NULL. Never leave a value out. The usual names are:
  *
  *   host, port, db  one server; the defaults are 6379 and 0. A host that begins with '/' is a socket
  *   nodes           in place of those three: URIs with commas between, also of Sentinel or a cluster
  *   user, password  the login, taken literally. An empty password means none
- *   quarantine      such as "30s": no new locks for that long after a server has restarted. Set it to your
- *                   longest ttl, unless the servers have `appendfsync always` and never fail over
+ *   quarantine      a time with its unit, such as "30s": no new locks for that long after a server has
+ *                   restarted. Set it to your longest ttl, unless the servers have `appendfsync always` and
+ *                   never fail over
  *   tls             "yes" encrypts the connection to `host`, if the library was built with TLS
  *   owner           the holder's name, which other clients see; by default host:pid
  *

@@ -124,7 +124,8 @@ struct Settings {
     /// thread of each Redlock with these options, even after that is destroyed.
     ///
     /// Also throws std::invalid_argument for an unknown or repeated name, an empty address, `host`, `port` or
-    /// `db` beside `nodes`, and a user without a password. Since 0.7.
+    /// `db` beside `nodes`, a user without a password, and a quarantine of 1000 or more without a unit.
+    /// Since 0.7.
     template <class = detail::Lazy>
     [[nodiscard]] static Settings from(const Entries& entries, const MakeTls& make_tls = {},
                                        const Log& log = {});

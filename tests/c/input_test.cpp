@@ -108,6 +108,8 @@ TEST_F(CInput, settings) {
     EXPECT_THAT(opening({"host", "a", "port", "65536", nullptr}), is_invalid("the setting port"));
     EXPECT_THAT(opening({"host", "a", "quarantine", "-1s", nullptr}), is_invalid("the setting quarantine"));
     EXPECT_THAT(opening({"nodes", "redis+sentinel://a/main", nullptr}), is_invalid("QUARANTINE must be set"));
+    EXPECT_THAT(opening({"host", "a", "quarantine", "10000", nullptr}), is_invalid("needs a unit"));
+    EXPECT_THAT(opening({"host", "a", "quarantine", "30", nullptr}), is_ok());
     EXPECT_THAT(opening({"environment", "no", nullptr}), is_invalid("no nodes"));
     EXPECT_THAT(opening({"nodes_file", "/no/such/file", nullptr}), Is(REDLOCK_SYSTEM, "nodes_file"));
     EXPECT_THAT(opening({"host", "a", "password", nullptr, "quarantine", nullptr, nullptr}), is_ok());

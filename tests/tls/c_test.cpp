@@ -1,8 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // The C interface with TLS.
+#include <pthread.h>
+
+#include <algorithm>
+#include <climits>
+#include <cstddef>
 #include <string>
 
 #include "c/fixture.hpp"
+#include "support/sanitizers.hpp"
 #include "tls/nodes_parts.hpp"
 
 namespace redlock::test {
@@ -26,6 +32,27 @@ TEST_F(TlsInC, the_settings_name_the_files) {
     EXPECT_THAT(plain.acquire("a", 10s), Is(REDLOCK_UNREACHABLE, ""));
     EXPECT_THAT(lines.first_with("the setting tls = yes"),
                 HasSubstr("and the setting ca if its CA is private"));
+}
+
+// Sanitizers make the frames larger.
+TEST_F(TlsInC, a_call_fits_into_the_stack_that_the_header_names) {
+    const RedisServer server{with_tls()};
+    cxx11::Client locks{{"nodes", server.tls_uri()}, {"ca", path("ca")}};
+    const auto run = [](void* client) -> void* {
+        cxx11::Lock lock = static_cast<cxx11::Client*>(client)->acquire("a", 60s, patience, REDLOCK_RENEW);
+        return lock.extend(60s) && lock.unlock() ? client : nullptr;
+    };
+    pthread_attr_t attributes{};
+    ::pthread_attr_init(&attributes);
+    ::pthread_attr_setstacksize(&attributes,
+                                std::max<std::size_t>(REDLOCK_TEST_IS_SANITIZED ? 1U << 20U : 64U << 10U,
+                                                      static_cast<std::size_t>(PTHREAD_STACK_MIN)));
+    pthread_t thread{};
+    void* result = nullptr;
+    ASSERT_EQ(::pthread_create(&thread, &attributes, run, &locks), 0);
+    ::pthread_join(thread, &result);
+    ::pthread_attr_destroy(&attributes);
+    EXPECT_EQ(result, &locks);
 }
 
 }  // namespace

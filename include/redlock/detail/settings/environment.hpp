@@ -9,6 +9,7 @@
 #include <cerrno>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <stdexcept>
@@ -121,9 +122,17 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail::settings {
     return milliseconds_of(*seconds, setting.source);
 }
 
+/// A program's ttl is often a number of milliseconds. As seconds, it would block all locks for hours.
+[[nodiscard]] inline std::optional<std::chrono::milliseconds> quarantine_in(const Setting& setting) {
+    std::uint64_t number = 0;
+    if (setting.is_entry() && read_number(setting.text, number) && number >= 1000)
+        throw std::invalid_argument{setting.source + " needs a unit: write ms or s after the number"};
+    return time_in(setting);
+}
+
 /// Sets what all clients must agree on.
 inline void add_agreements(Options& options, const Sources& sources) {
-    options.restart_quarantine = time_in(sources["quarantine"]);
+    options.restart_quarantine = quarantine_in(sources["quarantine"]);
     options.fence_ttl = time_in(sources["fence_ttl"]).value_or(options.fence_ttl);
     for (const auto& [name, word] :
          {std::pair{"fence_suffix", &options.fence_suffix}, std::pair{"queue_suffix", &options.queue_suffix},
