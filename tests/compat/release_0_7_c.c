@@ -7,9 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <syslog.h>
+#include <unistd.h>
 
 /* Programs contain these layouts and values, so a later header must keep them. */
-#define HOLDS(name, condition) typedef char name[(condition) ? 1 : -1]
+#define HOLDS(name, condition) typedef char holds_##name[(condition) ? 1 : -1]
 HOLDS(size_of_error, sizeof(redlock_error) == 1024);
 HOLDS(place_of_code, offsetof(redlock_error, code) == 0 && sizeof(((redlock_error*)0)->code) == 4);
 HOLDS(place_of_message,
@@ -21,6 +22,7 @@ HOLDS(flags_and_waits, REDLOCK_RENEW == 1 && REDLOCK_IGNORE_CANCEL == 2 && REDLO
 HOLDS(version, REDLOCK_C_VERSION / 10000 == 1);
 
 /* A later header with another signature conflicts with these. */
+/* NOLINTBEGIN(readability-redundant-declaration) */
 int redlock_version(void);
 int redlock_open(const char* const*, void (*)(void*, int, const char*), void*, redlock_client**,
                  redlock_error*);
@@ -32,6 +34,7 @@ uint64_t redlock_fencing_token(const redlock_lock*);
 int redlock_extend(redlock_lock*, int64_t, redlock_error*);
 int redlock_unlock(redlock_lock*, redlock_error*);
 void redlock_lock_free(redlock_lock*);
+/* NOLINTEND(readability-redundant-declaration) */
 
 /* Before each call, all of this gets a byte that is never part of UTF-8. */
 enum { unwritten = 0xff };
@@ -51,24 +54,25 @@ static void check(int is_true, const char* text, int line) {
 
 static int has_reported(int code) {
     const char* const end = memchr(error->message, 0, sizeof error->message);
-    size_t i;
-    for (i = 0; i < sizeof out.behind; ++i)
+    for (size_t i = 0; i < sizeof out.behind; ++i)
         if (out.behind[i] != unwritten) return 0;
     return error->code == code && end != NULL && (end == error->message) == (code == REDLOCK_OK) &&
            strchr(error->message, unwritten) == NULL;
 }
 #define GIVES(code, call) (memset(&out, unwritten, sizeof out), CHECK((call) == (code) && has_reported(code)))
 
-static void count_warnings(void* context, int priority, const char* line) {
-    if ((priority == LOG_WARNING || priority == LOG_ERR) && line[0] != '\0') ++*(int*)context;
+/* The context is the end of a pipe. */
+static void note_warning(void* context, int priority, const char* line) {
+    CHECK((priority == LOG_WARNING || priority == LOG_ERR) && line[0] != '\0');
+    CHECK(write(*(int*)context, line, 1) == 1);
 }
 
 static void lock_and_unlock(redlock_client* client) {
-    redlock_lock *lock, *other;
-    uint64_t token;
+    redlock_lock* lock = NULL;
     GIVES(REDLOCK_OK, redlock_acquire(client, "plain", 20000, 20000, 0, &lock, error));
-    token = redlock_fencing_token(lock);
+    const uint64_t token = redlock_fencing_token(lock);
     CHECK(token > 0 && redlock_remaining_ms(lock) > 0 && redlock_remaining_ms(lock) <= 20000);
+    redlock_lock* other = lock;
     GIVES(REDLOCK_CONTENDED, redlock_acquire(client, "plain", 20000, 0, 0, &other, error));
     CHECK(other == NULL);
     GIVES(REDLOCK_OK, redlock_extend(lock, 600000, error));
@@ -85,7 +89,9 @@ static void lock_and_unlock(redlock_client* client) {
 }
 
 static void outlive_the_ttl(redlock_client* client) {
-    redlock_lock *renewed, *expiring, *next;
+    redlock_lock* renewed = NULL;
+    redlock_lock* expiring = NULL;
+    redlock_lock* next = NULL;
     GIVES(REDLOCK_OK, redlock_acquire(client, "renewed", 2000, 20000, REDLOCK_RENEW, &renewed, error));
     GIVES(REDLOCK_OK, redlock_acquire(client, "expiring", 2000, 20000, 0, &expiring, error));
     GIVES(REDLOCK_OK, redlock_acquire(client, "expiring", 20000, REDLOCK_FOREVER, 0, &next, error));
@@ -97,7 +103,7 @@ static void outlive_the_ttl(redlock_client* client) {
 }
 
 static void shut_down(redlock_client* client) {
-    redlock_lock* lock;
+    redlock_lock* lock = NULL;
     redlock_shutdown(client);
     GIVES(REDLOCK_CANCELLED, redlock_acquire(client, "last", 20000, 20000, 0, &lock, error));
     GIVES(REDLOCK_OK, redlock_acquire(client, "last", 20000, 20000, REDLOCK_IGNORE_CANCEL, &lock, error));
@@ -107,13 +113,15 @@ static void shut_down(redlock_client* client) {
 }
 
 static void fail_to_lock(const char* const* settings, int code) {
-    redlock_client* client;
-    redlock_lock* lock;
-    int warnings = 0;
-    GIVES(REDLOCK_OK, redlock_open(settings, count_warnings, &warnings, &client, error));
+    redlock_client* client = NULL;
+    redlock_lock* lock = NULL;
+    int warnings[2];
+    char first = 0;
+    CHECK(pipe(warnings) == 0);
+    GIVES(REDLOCK_OK, redlock_open(settings, note_warning, &warnings[1], &client, error));
     GIVES(code, redlock_acquire(client, "never", 20000, 0, 0, &lock, error));
+    CHECK(read(warnings[0], &first, 1) == 1);
     redlock_close(client);
-    CHECK(warnings > 0);
 }
 
 int main(int argc, char** argv) {
@@ -124,8 +132,8 @@ int main(int argc, char** argv) {
     const char* const misspelt[] = {"hots", path, NULL};
     const char* const stranger[] = {"host", path, "user", "nobody", "password", "wrong", NULL};
     const char* const absent[] = {"host", missing, NULL};
-    redlock_client* client;
-    redlock_lock* lock;
+    redlock_client* client = (redlock_client*)missing; /* a failure must overwrite it */
+    redlock_lock* lock = NULL;
 
     CHECK(redlock_version() >= REDLOCK_C_VERSION && redlock_version() / 10000 == 1);
     GIVES(REDLOCK_INVALID_ARGUMENT, redlock_open(misspelt, NULL, NULL, &client, error));
