@@ -87,10 +87,15 @@ def wrong_numbers(rules):
             yield f"{RULES}: R{number} is defined {numbers.count(number)} times"
 
 
+@functools.cache
+def rules_in(text):
+    return frozenset(int(found) for found in NAMED_RULE.findall(text))
+
+
 def undefined_rules(texts, rules):
     defined = {rule.number for rule in rules}
     for path, text in texts.items():
-        for number in sorted({int(found) for found in NAMED_RULE.findall(text)} - defined):
+        for number in sorted(rules_in(text) - defined):
             yield f"{path}: R{number} is not defined in {RULES}"
 
 

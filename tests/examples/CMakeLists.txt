@@ -6,6 +6,12 @@ function(redlock_example_test name script)
   set_tests_properties(${name} PROPERTIES LABELS examples TIMEOUT 120 SKIP_RETURN_CODE 77)
 endfunction()
 
+# In the gate's build, optimising an example takes longer than running it. The other builds optimise them.
+if(REDLOCK_UNITY AND CMAKE_BUILD_TYPE STREQUAL "Debug")
+  get_directory_property(examples DIRECTORY "${PROJECT_SOURCE_DIR}/examples" BUILDSYSTEM_TARGETS)
+  set_property(TARGET ${examples} APPEND PROPERTY COMPILE_OPTIONS -O0)
+endif()
+
 # The gate runs the recipes too.
 foreach(name IN ITEMS cache leader prefix production service)
   redlock_example_test(examples.recipe.${name} check_${name}.sh $<TARGET_FILE:example_${name}>)
