@@ -1,4 +1,5 @@
-/* SPDX-License-Identifier: Apache-2.0
+/* SPDX-License-Identifier: Apache-2.0 */
+/** @file
  * Locks for C99, on one Redis or Valkey server or on a majority of several. Link redlock::c, or use
  * `pkg-config redlock-c`. docs/guide/c.md has a whole program. Since 0.7.
  *
@@ -34,41 +35,43 @@
 extern "C" {
 #endif
 
-/* The version of this interface, as major * 10000 + minor * 100 + patch. The minor version rises whenever a
- * release adds to it. The macro describes this header, and the function the library that is running. */
+/** The version of this interface, as major * 10000 + minor * 100 + patch. The minor version rises whenever a
+ * release adds to it. */
 #define REDLOCK_C_VERSION 10000
+
+/** Returns the REDLOCK_C_VERSION of the library that is running. */
 int redlock_version(void);
 
-/* Every other function that returns an int returns one of these codes. Treat an unknown one as a failure. */
+/** Every other function that returns an int returns one of these codes. Treat an unknown one as a failure. */
 enum {
-    REDLOCK_OK = 0,
-    REDLOCK_CONTENDED = 1,        /* somebody else holds the lock */
-    REDLOCK_UNREACHABLE = 2,      /* the servers are down, late, refusing or in quarantine */
-    REDLOCK_TOO_SLOW = 3,         /* the lock was granted so late that no time was left */
-    REDLOCK_CANCELLED = 4,        /* see redlock_shutdown() */
-    REDLOCK_LOST = 5,             /* the lock has expired or is gone, so somebody else may have held it */
-    REDLOCK_UNKNOWN = 6,          /* no answer: the call may or may not have taken effect */
-    REDLOCK_INVALID_ARGUMENT = 7, /* this call can never succeed */
-    REDLOCK_SYSTEM = 100,         /* no memory, thread or descriptor; an unreadable file; another hiredis */
-    REDLOCK_LOGIN_REFUSED = 101   /* the user or the password is wrong or missing */
+    REDLOCK_OK = 0,               /**< success */
+    REDLOCK_CONTENDED = 1,        /**< somebody else holds the lock */
+    REDLOCK_UNREACHABLE = 2,      /**< the servers are down, late, refusing or in quarantine */
+    REDLOCK_TOO_SLOW = 3,         /**< the lock was granted so late that no time was left */
+    REDLOCK_CANCELLED = 4,        /**< see redlock_shutdown() */
+    REDLOCK_LOST = 5,             /**< the lock has expired or is gone, so somebody else may have held it */
+    REDLOCK_UNKNOWN = 6,          /**< no answer: the call may or may not have taken effect */
+    REDLOCK_INVALID_ARGUMENT = 7, /**< this call can never succeed */
+    REDLOCK_SYSTEM = 100,         /**< no memory, thread or descriptor; an unreadable file; other hiredis */
+    REDLOCK_LOGIN_REFUSED = 101   /**< the user or the password is wrong or missing */
 };
 
-/* Each call overwrites this; pass NULL if the code is enough. The message is one line of UTF-8 without
+/** Each call overwrites this; pass NULL if the code is enough. The message is one line of UTF-8 without
  * secrets, and is empty after a success. A longer one is cut and ends in "...". Its wording may change. */
 typedef struct redlock_error {
-    int code;
-    char message[1020];
+    int code;           /**< what the call returns */
+    char message[1020]; /**< ends with NUL */
 } redlock_error;
 
-typedef struct redlock_client redlock_client;
-typedef struct redlock_lock redlock_lock;
+typedef struct redlock_client redlock_client; /**< the connections to the servers */
+typedef struct redlock_lock redlock_lock;     /**< one grant of a lock */
 
-/* Receives warnings and errors, such as a failed server or a lost lock. `priority` is that of syslog(3), and
+/** Receives warnings and errors, such as a failed server or a lost lock. `priority` is that of syslog(3), and
  * `line` has no newline. It runs on a thread of the library, or inside redlock_open(). Calls for one client
  * never overlap. It must not call redlock_acquire(), and must return normally. */
 typedef void (*redlock_log_fn)(void* context, int priority, const char* line);
 
-/* Creates a client. Use one for the whole process. It connects on first use, and reconnects by itself.
+/** Creates a client. Use one for the whole process. It connects on first use, and reconnects by itself.
  *
  * `settings` has names and values in turn, and then NULL. Never leave a value out. The usual names are:
  *
@@ -89,27 +92,27 @@ typedef void (*redlock_log_fn)(void* context, int priority, const char* line);
 int redlock_open(const char* const* settings, redlock_log_fn log, void* log_context, redlock_client** client,
                  redlock_error* error);
 
-/* Makes redlock_acquire() fail with REDLOCK_CANCELLED, in calls that are waiting and in all later ones. Held
+/** Makes redlock_acquire() fail with REDLOCK_CANCELLED, in calls that are waiting and in all later ones. Held
  * locks are still renewed, and you can extend and release them. Never blocks, and is safe in a signal
  * handler. */
 void redlock_shutdown(redlock_client* client);
 
-/* Frees the client. If other threads use it, call redlock_shutdown(), join them, and then close it. No signal
- * handler may use it any longer either. Its locks stay valid, and are renewed, until you free them.
+/** Frees the client. If other threads use it, call redlock_shutdown(), join them, and then close it. Keep
+ * your signal handler from using it afterwards. Its locks stay valid, and are renewed, until you free them.
  *
  * Waits about a second at most for releases that are under way. It also waits for a log function that is
  * running, so hold no mutex that the function needs. The function is not called afterwards. */
 void redlock_close(redlock_client* client);
 
-/* As `wait_ms`: wait until the lock is acquired, or until redlock_shutdown(). */
+/** As `wait_ms`: wait until the lock is acquired, or until redlock_shutdown(). */
 #define REDLOCK_FOREVER INT64_MAX
 
 /* The flags of redlock_acquire(). */
-#define REDLOCK_RENEW 1U         /* renew the lock in the background, without a limit, until it is released */
-#define REDLOCK_IGNORE_CANCEL 2U /* redlock_shutdown() does not affect this call */
+#define REDLOCK_RENEW 1U         /**< renew the lock in the background until it is released */
+#define REDLOCK_IGNORE_CANCEL 2U /**< redlock_shutdown() does not affect this call */
 
-/* Takes the lock `name`, which is its Redis key. So it excludes code that sets that key with SET NX PX. It is
- * not recursive. A name has up to 65,536 bytes; on a cluster, it must contain the URI's hash tag.
+/** Takes the lock `name`, which is its Redis key. So it excludes code that sets that key with SET NX PX. It
+ * is not recursive. A name has up to 65,536 bytes; on a cluster, it must contain the URI's hash tag.
  *
  * The lock expires after `ttl_ms`, unless it is renewed or extended. The ttl is from 3 ms to a year.
  *
@@ -121,23 +124,23 @@ void redlock_close(redlock_client* client);
 int redlock_acquire(redlock_client* client, const char* name, int64_t ttl_ms, int64_t wait_ms, uint32_t flags,
                     redlock_lock** lock, redlock_error* error);
 
-/* Returns how long you may still rely on the lock: 0 if it is lost, released or NULL. It asks no server and
+/** Returns how long you may still rely on the lock: 0 if it is lost, released or NULL. It asks no server and
  * never blocks, so test it before each piece of work. */
 int64_t redlock_remaining_ms(const redlock_lock* lock);
 
-/* Returns the fencing token, or 0 for NULL. Each holder of a name gets a larger one. Send it with every
+/** Returns the fencing token, or 0 for NULL. Each holder of a name gets a larger one. Send it with every
  * write, and have your data store refuse smaller ones. */
 uint64_t redlock_fencing_token(const redlock_lock* lock);
 
-/* Makes the lock last `ttl_ms` from now. Blocks as one try does. After REDLOCK_LOST, stop your work. After
+/** Makes the lock last `ttl_ms` from now. Blocks as one try does. After REDLOCK_LOST, stop your work. After
  * REDLOCK_UNKNOWN or REDLOCK_SYSTEM, go by redlock_remaining_ms(). */
 int redlock_extend(redlock_lock* lock, int64_t ttl_ms, redlock_error* error);
 
-/* Releases the lock, and waits for the answer as one try does. Use it if you want to learn of REDLOCK_LOST.
+/** Releases the lock, and waits for the answer as one try does. Use it if you want to learn of REDLOCK_LOST.
  * Whatever it returns, you do not hold the lock afterwards, and must still free the handle. */
 int redlock_unlock(redlock_lock* lock, redlock_error* error);
 
-/* Frees the handle. If the lock is still held, sends the release without waiting for the answer. The last
+/** Frees the handle. If the lock is still held, sends the release without waiting for the answer. The last
  * lock of a closed client waits as redlock_close() does. */
 void redlock_lock_free(redlock_lock* lock);
 

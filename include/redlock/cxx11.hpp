@@ -38,7 +38,7 @@ constexpr std::chrono::milliseconds endless{REDLOCK_FOREVER};
 constexpr std::chrono::milliseconds forever = endless;
 #pragma pop_macro("forever")
 
-/// The outcome of a call. It is true after a success. Move-only.
+/// The outcome of a call. Move-only.
 class Result {
    public:
     Result() noexcept = default;
@@ -51,6 +51,7 @@ class Result {
         if (message_) std::memcpy(message_.get(), its_message, size);
     }
 
+    /// Returns true after a success.
     explicit operator bool() const noexcept { return code_ == REDLOCK_OK; }
 
     /// Returns REDLOCK_OK, or another code of c.h.
