@@ -8,7 +8,7 @@
 #endif
 
 #if __cplusplus < 202002L
-#error "redlock needs C++20, for example -std=c++20; this causes all the errors below"
+#error "redlock needs C++20 (-std=c++20), or else use <redlock/cxx11.hpp>; this causes all the errors below"
 #endif
 
 #ifndef __cpp_exceptions

@@ -460,6 +460,7 @@ requirements)
     # The first error must name the missing requirement, whichever header is included first.
     for header in "$source_dir"/include/redlock/*.hpp; do
         is_usable "$header" || continue
+        [[ $header != */cxx11.hpp ]] || continue # it has neither requirement; see tests/c
         for lack in '-std=c++20 -fno-exceptions:redlock needs exceptions' '-std=c++17:redlock needs C++20'; do
             read -r -a flags <<<"${lack%%:*}"
             output=$("$CXX" "${flags[@]}" -Wfatal-errors -fsyntax-only "-I$source_dir/include" -x c++ "$header" 2>&1) &&
