@@ -43,7 +43,7 @@ if(REDLOCK_SANITIZE)
                          INTERFACE $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
   if(REDLOCK_SANITIZE MATCHES "undefined")
     # clang++ 14 cannot compile coroutines with the `function` check. g++ has no such check.
-    target_compile_options(redlock_development INTERFACE $<$<CXX_COMPILER_ID:Clang>:-fno-sanitize=function>)
+    target_compile_options(redlock_development INTERFACE $<$<COMPILE_LANG_AND_ID:CXX,Clang>:-fno-sanitize=function>)
   endif()
 endif()
 
