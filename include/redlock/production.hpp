@@ -83,7 +83,7 @@ struct Settings {
     /// The type of openssl_tls().
     using MakeTls = std::function<std::shared_ptr<const Tls>(TlsOptions)>;
 
-    /// Receives a line of the log, as for log_to(). Since 0.7.
+    /// Receives a line of the log. Calls for different Redlocks may overlap. Since 0.7.
     using Log = std::function<void(Level level, std::string_view text)>;
 
     /// Names and values for from(). It converts from a brace list of pairs of strings, or from a range of
