@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The library as a C++20 module: `import redlock;` replaces the headers. It omits the macros, TLS, Asio,
-// metrics, formatters, wills and production.hpp, whose headers you can include alongside it. It is compiled with
-// REDLOCK_COMPILED and linked with redlock.cpp, so importers compile no library code. With clang++ before 17, a
-// program that uses co_await must include <coroutine> itself.
+// metrics, formatters, wills, signals and production.hpp, whose headers you can include alongside it. It is
+// compiled with REDLOCK_COMPILED and linked with redlock.cpp, so importers compile no library code. With clang++
+// before 17, a program that uses co_await must include <coroutine> itself.
 module;
 
 #include <redlock/async.hpp>

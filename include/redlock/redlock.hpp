@@ -34,6 +34,7 @@
 // options.hpp, resources.hpp (readers and permits) and result.hpp (errors); read those for details. A file
 // that only uses a `Redlock&` compiles faster with interface.hpp alone. Include these headers for more:
 // - production.hpp: the recommended options, and settings from the environment or your configuration.
+// - signals.hpp: a stop token that SIGTERM and SIGINT fire.
 // - mutex.hpp, leader.hpp: mutexes for std::unique_lock and std::shared_lock, and leader election.
 // - async.hpp, asio.hpp, boost_asio.hpp: calls for coroutines and for Asio.
 // - fencing.hpp: checks of the fencing token for Redis, PostgreSQL, MySQL and your own process.

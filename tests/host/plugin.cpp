@@ -17,6 +17,7 @@
 #include "redlock/async.hpp"
 #include "redlock/observer.hpp"
 #include "redlock/redlock.hpp"
+#include "redlock/signals.hpp"
 
 namespace {
 
@@ -133,6 +134,8 @@ void plugin_quick(const PluginHost& host) {
     redlock::Redlock locks{host.nodes, options};
     const redlock::Lock lock = locks.lock("quick", {.wait = 1min, .renew = true}).value();
 }
+
+void plugin_stop_on_signals(std::stop_token& token) { token = redlock::stop_on_signals(); }
 
 void plugin_throw(const PluginHost& /*host*/) {
     throw redlock::Error{redlock::Failure{redlock::errc::contended}};
