@@ -53,11 +53,11 @@ template <class Transport, class Clock>
 class BasicLeaderElection {
    public:
     using lock_type = BasicLock<Transport, Clock>;
-    /// The leader's work. It must return soon after `lost` fires, which happens if the lock is lost or has
-    /// less than LeaderOptions::stop_time left, the term is about to end, or run() is stopped. Another
-    /// candidate may already lead by then, so send the fencing token with anything that must not happen
-    /// twice.
-    using Work = std::function<void(const lock_type& lock, std::stop_token lost)>;
+    /// The leader's work. It must return soon after `end` fires, which happens if the lock is lost or has
+    /// less than LeaderOptions::stop_time left, the term is about to end, or run() is stopped. After a pause
+    /// of the process, `end` fires late, so test lock.owns_lock() or lock.remaining() before each piece of
+    /// work. A pause may still follow that test, so send the fencing token with each write.
+    using Work = std::function<void(const lock_type& lock, std::stop_token end)>;
 
     /// Creates a candidate. Throws std::invalid_argument if `work` or `resource` is empty, the ttl leaves no
     /// time for renewals, the term is shorter than the ttl, or the stop_time is out of range.
@@ -80,16 +80,20 @@ class BasicLeaderElection {
     /// no quorum answers. Throws:
     /// - whatever the work throws, after releasing the lock.
     /// - redlock::Error with errc::invalid_argument: locking can never work, as in a forked child.
+    /// - redlock::Error with errc::unreachable: the login is wrong, and Options::fail_on_wrong_login is set.
     /// - std::system_error: a thread cannot be started.
     void run(const std::stop_token& stop) {
         const LockOptions how{
             .ttl = options_.ttl, .wait = endless, .renew = true, .renew_limit = options_.term, .stop = stop};
+        bool login_may_be_wrong = locks_.options().fail_on_wrong_login;
         while (!stop.stop_requested()) {
             auto lock = locks_.lock(resource_, how);
+            if (lock || lock.error() == errc::contended) login_may_be_wrong = false;
             if (lock) {
                 lead(*lock, stop);
                 static_cast<void>(lock->unlock());  // unconfirmed keys expire with their ttl
-            } else if (lock.error() == errc::invalid_argument) {
+            } else if (lock.error() == errc::invalid_argument ||
+                       (login_may_be_wrong && lock.error().is_login_refused())) {
                 throw Error{std::move(lock).error()};
             }
             pause(stop);

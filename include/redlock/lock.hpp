@@ -126,9 +126,10 @@ class BasicLock {
     [[nodiscard]] time_point expires_at() const noexcept;
 
     /// Returns a token that is stopped when the lock is lost: it expired, or a quorum no longer has it.
-    /// unlock() does not trigger it. Expiry is detected by a local timer, without the network. After a system
-    /// suspend the token fires within a second of the resume; owns_lock() and remaining() are correct at
-    /// once. Starts the background thread if necessary, and throws std::system_error if that fails.
+    /// unlock() does not trigger it. Expiry is detected by a local timer, without the network. After a pause
+    /// of the process the token fires late, and after a system suspend up to a second late. owns_lock() and
+    /// remaining() are correct at once, so test one of them before each piece of work. Starts the background
+    /// thread if necessary, and throws std::system_error if that fails.
     ///
     /// Callbacks run on a library thread with no library mutex held. They may block and may call anything,
     /// including this Redlock, but must not throw. Callbacks of different Locks may run concurrently. A slow

@@ -281,6 +281,9 @@ class BasicLock;
 ///
 /// Testing a temporary that holds a lock does not compile, because the body of `if (locks.try_lock("a", 5s))`
 /// would run unlocked. Write `if (auto lock = locks.try_lock("a", 5s))`.
+///
+/// That test says that the call has succeeded, so it stays true after the lock has expired. To learn whether
+/// you still hold the lock, call `lock->owns_lock()`.
 template <class Transport, class Clock>
 class [[nodiscard]] Result<BasicLock<Transport, Clock>> {
     // Only a specialization can be [[nodiscard]] alone. A common base would change pointers to members.

@@ -112,5 +112,44 @@ TEST(LeaderElectionOnNodes, nobody_leads_without_a_quorum_and_somebody_soon_afte
     EXPECT_TRUE(eventually(patience, [&] { return only.is_leader(); }));
 }
 
+TEST(LeaderElectionOnNodes, a_wrong_password_ends_the_run_only_on_request) {
+    const RedisServer server{{.password = "secret"}};
+    std::stop_source stop;
+    Options options = patient();
+    options.credentials = [](const Endpoint& /*node*/) { return Credentials{.password = "wrong"}; };
+    options.retry.decide = [&](std::uint32_t /*attempts*/, const Failure& last) {
+        if (last.is_login_refused()) stop.request_stop();
+        return std::nullopt;
+    };
+    const auto run = [&](const std::stop_token& token) {
+        Redlock locks{server.uri(), options};
+        LeaderElection{locks, "office", [](const Lock&, const std::stop_token&) { FAIL(); }}.run(token);
+    };
+    EXPECT_NO_THROW(run(stop.get_token()));
+    stop = {};
+    options.fail_on_wrong_login = true;
+    EXPECT_THROW(run(stop.get_token()), Error);
+}
+
+TEST(LeaderElectionOnNodes, a_candidate_that_has_logged_in_stands_by_while_the_password_is_changed) {
+    RedisServer server;
+    std::stop_source stop;
+    int refusals = 0;
+    Options options = patient();
+    options.fail_on_wrong_login = true;
+    options.retry.decide = [&](std::uint32_t /*attempts*/, const Failure& last) {
+        if (last.is_login_refused() && ++refusals == 2) stop.request_stop();
+        return std::nullopt;
+    };
+    Redlock locks{server.uri(), options};
+    const auto change_password = [&](const Lock& /*lock*/, const std::stop_token& /*end*/) {
+        server.query({"CONFIG", "SET", "requirepass", "secret"});
+        server.query({"CLIENT", "KILL", "TYPE", "normal"});
+    };
+    LeaderElection election{locks, "office", change_password};
+    EXPECT_NO_THROW(election.run(stop.get_token()));
+    EXPECT_EQ(refusals, 2);
+}
+
 }  // namespace
 }  // namespace redlock::test
