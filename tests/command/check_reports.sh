@@ -27,7 +27,7 @@ expect 1 '"fit":false' check --json orders/42
 for node in 1 2 3; do configure "$node" appendonly yes appendfsync always; done
 await 'check does not pass' "$redlock" check >/dev/null
 verdict 0 'OK: 3 of 3 nodes can vote'
-said 'nothing found'
+said 'no problems'
 verdict 2 'CRITICAL: 0 of 3 nodes can vote, but a lock needs 2; quarantined: .+' --quarantine 1h
 said ' s more'
 verdict 1 'WARNING: 3 of 5 nodes can vote; unreachable: .*none.sock and .*no.sock: No such file.*' --nodes "$REDLOCK_NODES,$two_dead"

@@ -93,7 +93,7 @@ TEST(Check, Finds_nothing_if_nothing_is_wrong_and_changes_nothing) {
         EXPECT_TRUE(cluster[i].keys().empty());
         EXPECT_EQ(cluster[i].info("stats", "total_error_replies").empty(), false);
     }
-    EXPECT_THAT(to_string(report), HasSubstr("nothing found"));
+    EXPECT_THAT(to_string(report), HasSubstr("no problems"));
     EXPECT_TRUE(is_json(to_json(report))) << to_json(report);
     EXPECT_THAT(to_json(report), HasSubstr(R"("fit":true,"worst":null)"));
 }

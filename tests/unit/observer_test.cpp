@@ -256,6 +256,14 @@ TEST(LogTo, writes_a_negative_time_as_a_number) {
     EXPECT_EQ(detail::in_seconds(-1250ms), "-1.2 s");
 }
 
+TEST(LogTo, writes_a_long_time_in_seconds) {
+    std::string line;
+    LostEvent event;
+    event.held_for = 75'983'790us;
+    log_to([&](Level, std::string_view text) { line = text; })->on_lost(event);
+    EXPECT_TRUE(line.find(" after 76.0 s: ") != std::string::npos) << line;
+}
+
 // The request that met the slow quorum may have been a destructor's, or one of a call that succeeded.
 TEST(LogTo, R78_does_not_warn_of_a_slow_quorum) {
     std::optional<Level> written;

@@ -139,7 +139,7 @@ REDLOCK_INLINE std::string to_string(const CheckReport& report) {
         if (std::none_of(report.findings.begin(), finding, is_alike))
             text.append(detail::lines_of(*finding, report));
     }
-    if (report.findings.empty()) text.append("nothing found\n");
+    if (report.findings.empty()) text.append("no problems\n");
     return text;
 }
 

@@ -35,15 +35,15 @@ class LogObserver : public Observer {
         if (least_ > Level::debug) return;
         if (!event.failure) {
             return write(Level::debug, {"an attempt for ", in_quotes(event.resources), " was granted in ",
-                                        in_ms(event.took)});
+                                        in_ms_or_seconds(event.took)});
         }
         const Failure failure{*event.failure, in_quotes(event.resources), event.nodes};
-        write(Level::debug, {"an attempt failed in ", in_ms(event.took), ": ", failure.message()});
+        write(Level::debug, {"an attempt failed in ", in_ms_or_seconds(event.took), ": ", failure.message()});
     }
     void on_late_vote(const LateVoteEvent& event) override {
         const NodeReport& node = event.node;
-        write(Level::debug,
-              {node.endpoint, " answered late: ", to_string(node.vote), " after ", in_ms(node.latency)});
+        write(Level::debug, {node.endpoint, " answered late: ", to_string(node.vote), " after ",
+                             in_ms_or_seconds(node.latency)});
     }
     void on_waiting(const WaitingEvent& event) override {
         write(Level::debug, {"must wait for ", in_quotes(event.resources)});
@@ -62,39 +62,39 @@ class LogObserver : public Observer {
             event.fencing_token == 0 ? "" : joined({", fencing token ", event.fencing_token});
         write(Level::debug, {how, in_quotes(event.resources),
                              event.is_shared && event.way != Way::joined ? " for reading" : "", " after ",
-                             in_ms(event.took), token});
+                             in_ms_or_seconds(event.took), token});
     }
     void on_not_acquired(const NotAcquiredEvent& event) override {
         const errc code = event.failure.code();
         const bool is_usual = code == errc::contended || code == errc::cancelled;
         const Level level = is_usual ? Level::debug : Level::error;
         if (!is_due(level, {event.at, "failed to lock", code, event.failure.nodes()})) return;
-        write(level, {"failed to lock after ", in_ms(event.took), ": ", event.failure.message()});
+        write(level, {"failed to lock after ", in_ms_or_seconds(event.took), ": ", event.failure.message()});
     }
     void on_extended(const ExtendedEvent& event) override {
         const std::string_view what = event.is_renewal ? "renewal" : "extension";
         if (!event.failure) {
             return write(Level::debug, {what, " of ", in_quotes(event.resources), ": valid for ",
-                                        in_ms(event.remaining), " more"});
+                                        in_ms_or_seconds(event.remaining), " more"});
         }
         // A renewal goes on. If that does not help, on_renewal_late() and on_lost() follow.
         const Level level = event.is_renewal ? Level::info : Level::warning;
         if (!is_due(level, {event.at, "an extension failed", event.failure, event.nodes})) return;
         write(level, {what, " of ", in_quotes(event.resources), " failed: ", to_string(*event.failure), "; ",
-                      in_ms(event.remaining), " left", votes_in_words(event.nodes)});
+                      in_ms_or_seconds(event.remaining), " left", votes_in_words(event.nodes)});
     }
     void on_shared(const SharedEvent& event) override {
-        write(Level::debug, {"shared ", in_quotes(event.resources), " after ", in_ms(event.took)});
+        write(Level::debug, {"shared ", in_quotes(event.resources), " after ", in_ms_or_seconds(event.took)});
     }
     void on_renewal_late(const RenewalLateEvent& event) override {
         if (!is_due(Level::warning, {event.at, "a renewal was late", std::nullopt, {}})) return;
-        write(Level::warning, {"the renewal of ", in_quotes(event.resources),
-                               " is late: ", in_ms(event.remaining), " left; fix: ", renewal_remedy});
+        write(Level::warning, {"the renewal of ", in_quotes(event.resources), " is late: ",
+                               in_ms_or_seconds(event.remaining), " left; fix: ", renewal_remedy});
     }
     void on_lost(const LostEvent& event) override {
         const auto [cause, remedy] = words_for(event);
         write(event.reason == LostEvent::Reason::renew_limit ? Level::warning : Level::error,
-              {"lost ", in_quotes(event.resources), " after ", in_ms(event.held_for), ": ", cause,
+              {"lost ", in_quotes(event.resources), " after ", in_ms_or_seconds(event.held_for), ": ", cause,
                event.nodes.empty() ? "" : "; the last request got", votes_in_words(event.nodes),
                "; fix: ", remedy});
     }
@@ -115,7 +115,7 @@ class LogObserver : public Observer {
         const Level if_doubtful = without_key + slow >= quorum ? Level::info : Level::warning;
         const Level level = is_free ? Level::debug : if_doubtful;
         if (!is_due(level, {event.at, "a release was not confirmed", event.failure, event.nodes})) return;
-        write(level, {how, in_quotes(event.resources), " after ", in_ms(event.held_for),
+        write(level, {how, in_quotes(event.resources), " after ", in_ms_or_seconds(event.held_for),
                       is_free ? "" : "; that is not confirmed, so it may last until its ttl ends",
                       votes_in_words(event.nodes)});
     }

@@ -33,4 +33,9 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
     return joined({tenths < 0 ? "-" : "", std::abs(tenths / 10), ".", std::abs(tenths % 10), " s"});
 }
 
+/// Formats a duration of any size: "1.25 ms", "76.0 s".
+[[nodiscard]] inline std::string in_ms_or_seconds(std::chrono::microseconds time) {
+    return time < std::chrono::seconds{1} ? in_ms(time) : in_seconds(time);
+}
+
 }}}  // namespace redlock::detail
