@@ -56,7 +56,7 @@ class BasicRecursiveMutex;
 /// - The Redlock must outlive it and must not be moved.
 /// - Two Mutexes for one resource compete with each other, so a std::scoped_lock over both never returns.
 /// - The lease expires with its ttl even if you have not unlocked. If the work may take longer, set
-///   `.renew = true` and watch held().lost() or held().expiring().
+///   `.renew = true` and test held().owns_lock() before each piece of work.
 /// - In a forked child, locking throws and unlock() does nothing, because the parent still holds the lock.
 template <class Transport, class Clock>
 class BasicMutex {

@@ -15,15 +15,12 @@
 //
 //     auto lock = locks.lock("orders/42", {.ttl = 10s, .wait = 2s, .renew = true});
 //
-// If renewals keep failing, the lock is lost and you must stop. A paused process may notice that too late.
-// So send the fencing token, which grows with each holder, with every write. Your data store can then refuse
-// a token that is smaller than the largest it has seen.
+// If renewals keep failing, the lock is lost, so test owns_lock() before each piece of work. A process may
+// still be paused after that test. So send the fencing token, which grows with each holder, with every write.
+// Your database can then refuse a token that is smaller than the largest it has seen.
 //
-//     if (lock) {
-//         const std::stop_token lost = lock->lost();
-//         for (int step = 0; step < 3 && !lost.stop_requested(); ++step)
-//             std::cout << "writes with the fencing token " << lock->fencing_token() << '\n';
-//     }
+//     for (int step = 0; lock && step < 3 && lock->owns_lock(); ++step)
+//         std::cout << "writes with the fencing token " << lock->fencing_token() << '\n';
 //
 // Both calls return a Result, even if the network fails. If you prefer exceptions, call its value().
 //

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Counts the allocations and system calls of one lock and unlock on real servers. If a change raises a
-// number, find out why before you raise it here. docs/internals/figures.md quotes them.
+// number, find out why before you raise it here. docs/internals/benchmarks.md quotes them.
 //
 // Each test asserts the most frequent count among many cycles. Single cycles differ, because a buffer grows
 // or the nodes are asked for the time.
