@@ -4,9 +4,9 @@
 # with its defaults and tuned. It installs them from Debian, Ubuntu or npm, starts its own servers on loopback,
 # and prints Markdown. It names the peers that are not available, and leaves them out.
 #
-#   bench/compare.sh            about 17 minutes after the build
+#   bench/compare.sh            about 19 minutes after the build
 #   bench/compare.sh --quick    one short turn, to see that it works
-#   --only PART                 new-names (about 3 minutes), one-name, holders or one-server (2 minutes); may be repeated
+#   --only PART                 new-names (about 4 minutes), one-name, holders or one-server (2 minutes); may be repeated
 #   --seconds N                 how long a rate is measured; the other times scale with it (default: 1)
 #   --repetitions N             the number of turns (default: 3)
 #   --way NAME                  only the ways whose names start with NAME; may be repeated
@@ -50,7 +50,8 @@ if command -v npm >/dev/null && [[ $setup == yes ]]; then
 fi
 targets=()
 if wants one-name || wants holders; then targets+=(redlock_compare redlock_compare_delay redlock_command); fi
-if wants one-server; then targets+=(redlock_compare_production redlock_compare_by_hand redlock_compare_delay); fi
+if wants one-name || wants one-server; then targets+=(redlock_compare_by_hand); fi
+if wants one-server; then targets+=(redlock_compare_production redlock_compare_delay); fi
 if wants new-names; then
     if ! git cat-file -e "$release"; then
         echo "git finds no commit $release here; use a full clone, or run 'git fetch --unshallow'" >&2

@@ -2,11 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Clients of other lock services, for compare.py.
 
-The first argument is the client's name; the other arguments and the output are as in worker.hpp, with one caller
-and without new names. docs/internals/benchmarks.md explains the settings.
+The first argument is the client's name; the other arguments and the output are as in worker.hpp. Each caller
+has a thread and a client. docs/internals/benchmarks.md explains the settings.
 """
 
 import base64
+import concurrent.futures
 import functools
 import http.client
 import json
@@ -130,35 +131,46 @@ class PostgreSQL:
 CLIENTS = {"redis-py": RedisPy, "etcd": Etcd, "zookeeper": ZooKeeper, "postgresql": PostgreSQL}
 
 
-def obey(client, mode, length_ms, resource):
-    """Returns the numbers of locks and of failures."""
-    if mode == "hold":
-        getattr(client, "hold", client.lock)(resource)
-        return 1, 0
-    end = time.monotonic_ns() + int(length_ms) * 10**6
+def cycle(client, mode, end, resource):
+    """Runs one caller. Returns the numbers of locks and of failures."""
     locks = failures = 0
     while time.monotonic_ns() < end:
         try:
             asked = time.monotonic_ns()
-            client.lock(resource)
+            client.lock(f"{resource}-{locks + failures}" if mode == "new" else resource)
             got = time.monotonic_ns()
             if mode == "contend":
                 time.sleep(0.001)
             given = time.monotonic_ns()
             client.unlock()
-            print(f"lock {asked} {got} {given} {time.monotonic_ns()}", flush=True)
+            if mode != "new":
+                print(f"lock {asked} {got} {given} {time.monotonic_ns()}", flush=True)
             locks += 1
         except Exception:  # pylint: disable=broad-except  # each library has its own
             failures += 1
     return locks, failures
 
 
+def obey(clients, mode, length_ms, resource):
+    """Returns the numbers of locks and of failures."""
+    if mode == "hold":
+        getattr(clients[0], "hold", clients[0].lock)(resource)
+        return 1, 0
+    end = time.monotonic_ns() + int(length_ms) * 10**6
+    if len(clients) == 1:
+        return cycle(clients[0], mode, end, resource)
+    with concurrent.futures.ThreadPoolExecutor(len(clients)) as pool:
+        callers = [pool.submit(cycle, client, mode, end, f"{resource}-{number}")
+                   for number, client in enumerate(clients)]
+    return tuple(map(sum, zip(*(caller.result() for caller in callers))))
+
+
 def main():
-    name, settings, _, uris = sys.argv[1:]
-    client = CLIENTS[name](uris.split(","), settings == "tuned")
-    print("ready", client.version, flush=True)
+    name, settings, callers, uris = sys.argv[1:]
+    clients = [CLIENTS[name](uris.split(","), settings == "tuned") for _ in range(int(callers))]
+    print("ready", clients[0].version, flush=True)
     for order in sys.stdin:
-        print("done", *obey(client, *order.split()), time.monotonic_ns(), flush=True)
+        print("done", *obey(clients, *order.split()), time.monotonic_ns(), flush=True)
 
 
 if __name__ == "__main__":

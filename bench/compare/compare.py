@@ -22,6 +22,7 @@ import markdown_tables
 import one_server
 import picture
 import speed
+import summary
 from results import Row
 from servers import REDIS_SERVER
 from ways import HOLDERS, NEW_NAMES, ONE_NAME, ONE_SERVER, PARTS, all_ways
@@ -75,8 +76,8 @@ def versions(packages: pathlib.Path) -> Iterator[str]:
 
 
 def write(rows: list[Row], options: argparse.Namespace, disk: str) -> None:
-    caption = f"{datetime.date.today()}, clients and servers on {os.cpu_count()} processors"
-    context = (f"Measured on {caption}, with `--seconds {options.seconds:g} --repetitions {options.repetitions}`: "
+    context = (f"Measured on {datetime.date.today()}, clients and servers on {os.cpu_count()} processors, "
+               f"with `--seconds {options.seconds:g} --repetitions {options.repetitions}`: "
                f"{', '.join(versions(options.packages))}, data on {disk}.")
     left_out = sorted({f"Left out: {row.way.name}, because {need} is missing."
                        for row in rows for need in row.way.missing()})
@@ -85,12 +86,13 @@ def write(rows: list[Row], options: argparse.Namespace, disk: str) -> None:
                 "samples": {figure: [each._asdict() for each in samples] for figure, samples in row.samples.items()}}
                for row in rows]
     (options.out / "compare.json").write_text(json.dumps({"context": context, "results": results}, indent=1) + "\n")
-    text = "\n\n".join([context, *left_out, *markdown_tables.sections(rows)]) + "\n"
+    text = "\n\n".join([context, *left_out, *summary.sections(rows), *markdown_tables.sections(rows)]) + "\n"
     (options.out / "compare.md").write_text(text, encoding="utf-8")
     print(text, flush=True)
     (options.out / "compare.svg").unlink(missing_ok=True)
-    is_drawn = shutil.which("gnuplot") and picture.draw(rows, options.out / "compare.svg", caption)
-    print(f"Written to {options.out}: compare.md, compare.json{', compare.svg' if is_drawn else ''}", file=sys.stderr)
+    if chart := picture.draw(text):
+        (options.out / "compare.svg").write_text(chart, encoding="utf-8")
+    print(f"Written to {options.out}: compare.md, compare.json{', compare.svg' if chart else ''}", file=sys.stderr)
 
 
 def main() -> None:

@@ -10,13 +10,16 @@ import sys
 import tempfile
 import time
 import unittest
+import xml.etree.ElementTree
 
 import compare
 import holders
 import markdown_tables
 import one_server
+import picture
 import servers
 import speed
+import summary
 import workers
 from results import Row, Sample
 from ways import BY_HAND, HERE, ONE_SERVER, OURS, RELEASE, Way, all_ways
@@ -162,10 +165,74 @@ class OneServer(unittest.TestCase):
         self.assertRaisesRegex(RuntimeError, "only 1 were released", self.measured, deletions=1)
 
 
+class Summary(unittest.TestCase):
+    @staticmethod
+    def lines(*rows: Row) -> list[str]:
+        return "".join(summary.sections(list(rows))).split("\n")[4:]
+
+    def test_a_peer_has_its_best_figure_in_each_column(self) -> None:
+        self.assertEqual(self.lines(row("peer", near_ms=[2], all_up=[500, 600, 700], all_up_changes=[400]),
+                                    row("peer", "C++", "tuned", near_ms=[1], all_up=[550], all_up_changes=[5])),
+                         ["| peer 1.0 | 5 in memory | 1.0 | – | 600 (500–700) | – | 400 |"])
+
+    def test_this_library_gets_no_better_figure_from_other_settings(self) -> None:
+        others = [row(OURS, "C++", settings, rate_64=[99])
+                  for settings in ("no fencing, no notices", "a will", "the scope ends")]
+        self.assertEqual(self.lines(row(rate_64=[10]), row(RELEASE, rate_64=[99]), *others),
+                         [f"| {OURS} | 5 in memory | – | 10 | – | – | – |"])
+
+    def test_a_peer_stops_only_if_it_does_so_with_all_settings(self) -> None:
+        stuck = row("peer")
+        stuck.add("one_hung", Sample(0, timed_out=True))
+        self.assertIn("| stops |", self.lines(stuck)[0])
+        self.assertIn("| 70 |", self.lines(stuck, row("peer", "C++", "tuned", one_hung=[70]))[0])
+
+    def test_one_run_fills_each_cell_of_the_chart(self) -> None:
+        figures = {"new-names": ["rate_64"], "one-name": ["near_ms", "all_up", "all_up_changes", "one_hung"],
+                   "holders": ["after_kill_ms"], ONE_SERVER: ["near_rate_64"]}
+        rows = [Row(way, "1.0", {figure: [Sample(1)] for part in way.parts for figure in figures[part]})
+                for way in all_ways(HERE, HERE, "")]
+        lines = [line for line in self.lines(*rows) if line[2:].startswith(tuple(summary.FOR_CPP))]
+        self.assertEqual(len(lines), 7)
+        self.assertEqual([line.split()[1] for line in lines if "–" in line], ["PostgreSQL"])
+
+    def test_python_callers_lock_different_names_and_all_count(self) -> None:
+        script = ("import clients, unittest.mock as mock\n"
+                  "callers = [mock.Mock(lock=mock.Mock()) for _ in range(3)]\n"
+                  "clients.time = mock.Mock(monotonic_ns=lambda: 0)\n"
+                  "callers[0].unlock.side_effect = lambda: setattr(clients.time, 'monotonic_ns', lambda: 10**9) "
+                  "if all(each.lock.call_count > 1 for each in callers) else None\n"
+                  "print(*clients.obey(callers, 'new', 1, 'r'), "
+                  "*(call.args[0] for each in callers for call in each.lock.call_args_list))")
+        locks, failures, *names = subprocess.check_output([sys.executable, "-Bc", script], cwd=HERE).split()
+        self.assertEqual((int(locks), int(failures), len(set(names))), (len(names), 0, len(names)))
+
+
+class Picture(unittest.TestCase):
+    @staticmethod
+    def parts(kind: str, *rows: Row) -> list[xml.etree.ElementTree.Element]:
+        chart = picture.draw("\n\n".join([*summary.sections(list(rows)), *markdown_tables.sections(list(rows))]))
+        return xml.etree.ElementTree.fromstring(chart).findall(f"{{*}}{kind}")
+
+    def test_it_names_only_the_ways_for_cpp_and_has_their_values(self) -> None:
+        texts = [each.text for each in self.parts("text", row(rate_64=[22000, 23000, 25000], one_hung=[0]),
+                                                  row("etcd", near_ms=[2.5]), row("redlock", rate_64=[77]))]
+        self.assertLessEqual({OURS, "etcd", "5 in memory", "23,000", "2.5", "stops", "not measured"}, set(texts))
+        self.assertFalse({"redlock", "77"} & set(texts))
+
+    def test_bars_begin_at_zero_and_those_for_one_name_share_a_scale(self) -> None:
+        _, *bars = self.parts("rect", row(all_up=[800], one_hung=[400]), row("etcd", all_up=[200]))
+        self.assertEqual(sorted(float(bar.attrib["width"]) / picture.BAR_PX for bar in bars), [0.25, 0.5, 1])
+
+    def test_without_such_a_way_nothing_is_drawn(self) -> None:
+        self.assertEqual(picture.draw("".join(summary.sections([row("redlock", all_up=[1])]))), "")
+        self.assertEqual(picture.draw("no table"), "")
+
+
 class Setup(unittest.TestCase):
     def test_each_peer_runs_with_both_settings(self) -> None:
         peers = [way for way in all_ways(HERE, HERE, "")
-                 if way.name not in (OURS, RELEASE) and ONE_SERVER not in way.parts]
+                 if way.name not in (OURS, RELEASE, BY_HAND) and ONE_SERVER not in way.parts]
         self.assertEqual([(way.settings, way.command[-1]) for way in peers],
                          [("defaults", "defaults"), ("tuned", "tuned")] * 9)
 

@@ -22,7 +22,7 @@ class Load(NamedTuple):
 
     def title(self) -> str:
         if self.threads > 1:
-            return f"{self.threads} threads"
+            return f"{'away, ' * self.is_far}{self.threads} threads"
         return f"{DELAY_US / 1000:g} ms away, 1 thread" if self.is_far else "loopback, 1 thread"
 
 

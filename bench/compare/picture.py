@@ -1,64 +1,89 @@
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Draws the comparison's rates with gnuplot: a bar for each median, and a line for its range."""
+"""Draws the medians of the comparison's summary as SVG, for the ways that a C++ program can use.
 
+  bench/compare/picture.py docs/reference/comparison.md >docs/reference/compare.svg
+"""
+
+import html
+import itertools
 import pathlib
-import subprocess
+import re
+import sys
+from collections.abc import Iterator
 
-from markdown_tables import cell
-from results import Row
-from ways import OURS, RELEASE
+from summary import FOR_CPP, HEAD
+from ways import OURS
 
-PANELS = {"rate_1": "new names, 1 caller", "rate_64": "new names, 64 callers", "all_up": "one name, 8 processes",
-          "one_hung": "and a server hung", "one_killed": "or killed"}
-LABELS_PX = 370
-PANEL_PX = 180
-
-
-def bar(row: Row, figure: str) -> str:
-    values = row.values(figure) or [0]
-    colour = 0xc0392b if row.way.name == OURS else 0x5d7fa3 if row.way.settings == "tuned" else 0xb4bdc6
-    note = "" if any(values) else cell(row, figure)
-    return f'{row.median(figure) or 0} {min(values)} {max(values)} {colour} "{note}"'
+# The titles of the summary's first four columns of figures.
+PANELS = (("Lock and unlock", "ms; less is better"), ("Different names", "locks/s, 64 callers"),
+          ("One name, held 1 ms", "locks/s, 8 processes"), ("With a server hung", "locks/s, 8 processes"))
+SERVERS_PX, LABELS_PX, PANEL_PX, BAR_PX = 165, 270, 172, 104
+TOP_PX, LINE_PX = 56, 30
+OUR_COLOUR, PEER_COLOUR, GREY = "#c0392b", "#5d7fa3", "#666666"
 
 
-def draw(rows: list[Row], path: pathlib.Path, caption: str) -> bool:
-    """Returns false if there is nothing to draw. The picture is for the manual, so it omits our earlier release."""
-    rows = [row for row in rows if row.way.name != RELEASE and PANELS.keys() & row.samples.keys()]
-    most = {figure: max([1, *(value for row in rows for value in row.values(figure))])
-            for figure in PANELS if any(figure in row.samples for row in rows)}
-    if not rows:
-        return False
-    width = LABELS_PX + PANEL_PX * len(most)
-    labels = ", ".join(f'"{row.label()}" {number}' for number, row in enumerate(rows))
-    script = f"""
-set terminal svg size {width},{110 + 22 * len(rows)} font "sans-serif,12" background "white" noenhanced
-set multiplot title "Locks per second; {caption}"
-set tmargin 4
-set bmargin 2
-set yrange [{len(rows) - 0.5}:-0.5]
-set ytics ({labels}) scale 0
-set style fill solid noborder
-set border 3 lc rgb "#666666"
-set grid xtics lc rgb "#dddddd"
-unset key
-"""
-    for number, figure in enumerate(most):
-        # The panels for one name share their scale.
-        end = most[figure] if "rate" in figure else max(value for key, value in most.items() if "rate" not in key)
-        bars = "\n".join(bar(row, figure) for row in rows)
-        script += f"""
-$bars << END
-{bars}
-END
-set lmargin at screen {(LABELS_PX + PANEL_PX * number) / width}
-set rmargin at screen {(LABELS_PX + PANEL_PX * (number + 0.87)) / width}
-set title "{PANELS[figure]}"
-set xrange [0:{end * 1.05}]
-set xtics {end / 2.5:.1g} nomirror
-plot $bars using ($1/2):0:($1/2):(0.38):4 with boxxyerror lc rgb variable, \\
-     $bars using 2:0:($3-$2):(0) with vectors nohead lc rgb "black", \\
-     $bars using (0):0:5 with labels left offset 0.5,0
-unset ytics
-"""
-    path.write_bytes(subprocess.check_output(["gnuplot"], input=f"{script}unset multiplot\n".encode()))
-    return True
+def lines_of(markdown: str) -> Iterator[list[str]]:
+    """Yields the name, the servers and the cells of each way that is drawn."""
+    table = markdown.partition(f"| {' | '.join(HEAD)} |\n")[2].partition("\n\n")[0]
+    for line in table.splitlines():
+        way, *cells = (cell.strip() for cell in line.strip("|").split("|"))
+        yield from ([name, *cells] for start, name in FOR_CPP.items() if way.startswith(start))
+
+
+def median_of(cell: str) -> float:
+    found = re.match(r"[\d,.]+", cell)
+    return float(found[0].replace(",", "")) if found else 0
+
+
+def text(x: float, y: float, words: str, colour: str = "black", is_bold: bool = False) -> str:
+    weight = ' font-weight="bold"' if is_bold else ""
+    return f'<text x="{x:g}" y="{y:g}" fill="{colour}"{weight}>{html.escape(words)}</text>'
+
+
+def bar(x: float, y: float, cell: str, most: float, colour: str) -> Iterator[str]:
+    if not median_of(cell):
+        yield text(x, y, "not measured" if cell == "–" else cell, GREY)
+        return
+    width = round(BAR_PX * median_of(cell) / most, 1)
+    yield f'<rect x="{x:g}" y="{y - 13:g}" width="{width:g}" height="17" fill="{colour}"/>'
+    yield text(x + width + 5, y, cell.split()[0])
+
+
+def draw(markdown: str) -> str:
+    """Returns an empty text if there is nothing to draw."""
+    lines = list(lines_of(markdown))
+    if not lines:
+        return ""
+    most = [max(median_of(line[2 + panel]) for line in lines) for panel in range(len(PANELS))]
+    most[2] = most[3] = max(most[2:])  # the panels for one name share their scale
+    starts = [LABELS_PX + PANEL_PX * panel for panel in range(len(PANELS))]
+    width, y = starts[-1] + PANEL_PX, TOP_PX
+    parts = [text(SERVERS_PX, 22, "Servers", is_bold=True)]
+    for x, (title, unit) in zip(starts, PANELS):
+        parts += [text(x, 22, title, is_bold=True), text(x, 40, unit, GREY)]
+    # A rule divides one server from several, and those in memory from those on disk.
+    for _, group in itertools.groupby(lines, key=lambda line: (line[1].startswith("1 "), "disk" in line[1])):
+        parts.append(f'<path d="M8 {y - 4}H{width - 8}" stroke="#cccccc"/>')
+        for name, servers, *cells in group:
+            parts += [text(8, y + 20, name, is_bold=name == OURS), text(SERVERS_PX, y + 20, servers, GREY)]
+            for x, cell, end in zip(starts, cells, most):
+                parts += bar(x, y + 20, cell, end, OUR_COLOUR if name == OURS else PEER_COLOUR)
+            y += LINE_PX
+        y += 8
+    return "\n".join([f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{y}" viewBox="0 0 {width} {y}" '
+                      'font-family="sans-serif" font-size="13">',
+                      f'<rect width="{width}" height="{y}" fill="white"/>', *parts, "</svg>\n"])
+
+
+def main() -> None:
+    if len(sys.argv) != 2:
+        sys.exit(__doc__)
+    chart = draw(pathlib.Path(sys.argv[1]).read_text(encoding="utf-8"))
+    if not chart:
+        sys.exit(f"{sys.argv[1]} has no table with the columns: {'; '.join(HEAD)}")
+    sys.stdout.buffer.write(chart.encode())
+
+
+if __name__ == "__main__":
+    main()

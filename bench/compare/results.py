@@ -33,8 +33,11 @@ class Row:
     def median(self, figure: str) -> float | None:
         return statistics.median(self.values(figure)) if self.values(figure) else None
 
+    def client(self) -> str:
+        return self.way.name if self.way.name in (OURS, RELEASE) else f"{self.way.name} {self.version}".strip()
+
     def name(self) -> str:
-        name = self.way.name if self.way.name in (OURS, RELEASE) else f"{self.way.name} {self.version}".strip()
+        name = self.client()
         count = self.way.servers.count
         is_usual = count == 5 or ONE_SERVER in self.way.parts
         return name if is_usual else f"{name}, {count} server{'s' if count > 1 else ''}"

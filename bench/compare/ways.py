@@ -57,6 +57,10 @@ def all_ways(build: pathlib.Path, packages: pathlib.Path, wills: str) -> Iterato
             yield Way(package.rstrip("45"), "Node.js", settings, servers.Redis(5),
                       ("node", str(HERE / "clients.mjs"), str(packages), package, settings),
                       needs=("node", str(packages / "node_modules" / package)))
+    # A long pause gives the most locks, and a short one the most changes of holder.
+    for pause_ms in ("0.1", "1", "200"):
+        yield Way(BY_HAND, "C++", f"polls every {pause_ms} ms", servers.Redis(1),
+                  (str(build / "redlock_compare_by_hand"), pause_ms), (ONE_NAME,))
     yield Way(OURS, "C++", "defaults", servers.Redis(1), ours, no_new_names)
     for name, kind, count, needs in (("redis-py", servers.Redis, 1, ("python:redis",)),
                                      ("PostgreSQL", servers.Postgres, 1, (servers.INITDB, "python:psycopg2")),
@@ -64,9 +68,10 @@ def all_ways(build: pathlib.Path, packages: pathlib.Path, wills: str) -> Iterato
                                      ("ZooKeeper", servers.ZooKeeper, 3, (servers.ZOOKEEPER_JAR, "python:kazoo"))):
         for settings in both:
             yield Way(name, "Python", settings, kind(count, settings == "tuned"),
-                      (sys.executable, str(HERE / "clients.py"), name.lower(), settings), no_new_names, needs,
+                      (sys.executable, str(HERE / "clients.py"), name.lower(), settings),
+                      (NEW_NAMES, *no_new_names) if kind is servers.Etcd else no_new_names, needs,
                       frees_at_once=kind is servers.Postgres)
-    for name, settings, client, argument in ((BY_HAND, "a connection per thread", "by_hand", "tuned"),
+    for name, settings, client, argument in ((BY_HAND, "a connection per thread", "by_hand", "1"),
                                              (OURS, "the scope ends", "production", "scope"),
                                              (OURS, "`unlock()`", "production", "unlock"),
                                              ("redis-plus-plus", "`RedMutex`, tuned", "redis_plus_plus", "tuned")):
