@@ -4,7 +4,7 @@
   <navindex>
     <tab type="mainpage" visible="yes" title=""/>
     <tab type="pages" visible="yes" title="Manual" intro=""/>
-    <tab type="classes" visible="yes" title="API">
+    <tab type="classes" visible="yes" title="Classes and functions">
       <tab type="classlist" visible="yes" title="Classes" intro=""/>
       <tab type="namespacelist" visible="yes" title="Functions and constants" intro=""/>
       <tab type="concepts" visible="yes" title="C++ concepts" intro=""/>

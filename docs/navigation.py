@@ -18,7 +18,9 @@ def groups() -> dict[str, list[pathlib.Path]]:
     parts = re.split(r"^\| \*\*(.*)\*\* \|", index, flags=re.MULTILINE)
     found = {title: [(ROOT / "docs" / path).resolve() for path in re.findall(r"\]\(([^)#]+\.md)\)", rows)]
              for title, rows in zip(parts[1::2], parts[2::2])}
-    found["Internals"] = sorted((ROOT / "docs/internals").glob("*.md"))
+    internals = ROOT / "docs/internals/README.md"
+    names = re.findall(r"^\| \[.*?\]\((.*?)\)", internals.read_text(encoding="utf-8"), flags=re.MULTILINE)
+    found["Internals"] = [internals, *(internals.with_name(name) for name in names)]
     found["Tests"] = [ROOT / "tests/README.md", *sorted((ROOT / "tests").glob("*/**/README.md"))]
     return found
 

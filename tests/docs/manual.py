@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks the manual, which is the README and the pages outside docs/internals.
 
-- The README is short, and the index lists every page.
+- The README is short, and the index lists every page. So does the index of the internals.
 - A page outside the reference is short, starts with an example and ends with its limits.
 - No page names a commit, a seed, a rule or a test.
 - Only the pages for the API, the options and upgrading say since when something exists.
@@ -22,6 +22,7 @@ README_WORDS_MAX = 1300
 PAGE_WORDS_MAX = 1200
 CONTRIBUTING_LINES_MAX = 60
 INDEX = "docs/README.md"
+INTERNALS_INDEX = "docs/internals/README.md"
 WITH_HISTORY = {f"docs/reference/{name}.md" for name in ("api", "options", "upgrading")}
 ALERTS, ALERTS_PAGE = "examples/metrics/rules.yml", "docs/operate/monitoring.md"
 VARIABLES_PAGE = "docs/reference/command.md"
@@ -84,6 +85,13 @@ def wrong_pages(texts):
             yield f"{path}: '{name}' belongs in docs/internals"
 
 
+def unlisted_internals(texts):
+    for path in texts:
+        page = re.fullmatch(r"docs/internals/(\w+\.md)", path)
+        if page and path != INTERNALS_INDEX and f"]({page[1]}) |" not in texts[INTERNALS_INDEX]:
+            yield f"{path} is not in {INTERNALS_INDEX}"
+
+
 def missing_names(texts):
     for page, header, start, pattern in LISTS:
         declaration = re.split(r"\n *};", texts[check.HEADERS + header].partition(start)[2])[0]
@@ -122,7 +130,7 @@ def missing_pages(texts):
 
 def problems_of(texts):
     return [*wrong_pages(texts), *missing_names(texts), *missing_alerts(texts), *unexplained_variables(texts),
-            *missing_pages(texts)]
+            *missing_pages(texts), *unlisted_internals(texts)]
 
 
 if __name__ == "__main__":

@@ -25,6 +25,9 @@ class Notices(unittest.TestCase):
         self.notices("does not end with its limits", PAGE, "## Limits", "## Limits\n## More")
         self.notices("is not in the index", "docs/README.md", "guide/lock.md", "guide/connect.md")
 
+    def test_a_page_that_the_index_of_the_internals_lacks(self):
+        self.notices("wills.md is not in", manual.INTERNALS_INDEX, "(wills.md)", "(core.md)")
+
     def test_history(self):
         self.notices("speaks of an earlier release", PAGE, "## Limits", "(since\n0.5)\n## Limits")
 
