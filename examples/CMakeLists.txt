@@ -22,6 +22,8 @@ if(NOT TARGET redlock::prometheus OR NOT TARGET prometheus-cpp::pull)
   list(FILTER sources EXCLUDE REGEX "/metrics[.]cpp$")
 endif()
 
+list(FILTER sources EXCLUDE REGEX "/transfer[.]cpp$") # it needs libpq; see below
+
 foreach(source IN LISTS sources)
   get_filename_component(name "${source}" NAME_WE)
   redlock_program(example_${name} COMPILED "${source}")
@@ -44,3 +46,8 @@ if(TARGET example_metrics)
 endif()
 
 redlock_use_libpq(example_fencing) # without libpq, the example uses only Redis
+if(redlock_libpq_INCLUDE AND redlock_libpq_LIBRARY)
+  redlock_program(example_transfer COMPILED transfer.cpp)
+  set_target_properties(example_transfer PROPERTIES OUTPUT_NAME transfer)
+  redlock_use_libpq(example_transfer)
+endif()

@@ -10,7 +10,6 @@
 #include <string_view>
 #include <vector>
 
-// [recipe]
 #include <mysql.h>
 #include <redlock/fencing.hpp>
 #include <redlock/redlock.hpp>
@@ -34,9 +33,10 @@ inline std::uint64_t run_sql(MYSQL* db, std::string_view sql, std::vector<std::s
     return mysql_stmt_num_rows(statement.get());
 }
 
-// Calls write() in a transaction. Returns false if the token is late: stop the work.
+// [recipe]
+// Calls work(), which reads and writes, in a transaction. Returns false if the token is late.
 bool write_fenced(MYSQL* db, const std::string& resource, std::uint64_t token,
-                  std::chrono::seconds idle_limit, const auto& write) {
+                  std::chrono::seconds idle_limit, const auto& work) {
     const std::string digits = std::to_string(token);
     bool is_admitted = false;
     run_sql(db, redlock::mysql_idle_limit, {std::to_string(idle_limit.count())});
@@ -44,7 +44,7 @@ bool write_fenced(MYSQL* db, const std::string& resource, std::uint64_t token,
         if (mysql_query(db, "START TRANSACTION") != 0) throw std::runtime_error{mysql_error(db)};
         run_sql(db, redlock::mysql_fence_record, {resource, digits, digits});
         is_admitted = run_sql(db, redlock::mysql_fence_check, {resource, digits}) == 1;
-        if (is_admitted) write();
+        if (is_admitted) work();
         if (mysql_query(db, is_admitted ? "COMMIT" : "ROLLBACK") != 0) {
             throw std::runtime_error{mysql_error(db)};
         }

@@ -10,7 +10,6 @@
 #include <string_view>
 #include <vector>
 
-// [recipe]
 #include <libpq-fe.h>
 #include <redlock/fencing.hpp>
 #include <redlock/redlock.hpp>
@@ -26,9 +25,10 @@ inline int run_sql(PGconn* db, std::string_view sql, const std::vector<const cha
     return PQntuples(result.get());
 }
 
-// Calls write() in a transaction. Returns false if the token is late: stop the work.
+// [recipe]
+// Calls work(), which reads and writes, in a transaction. Returns false if the token is late.
 bool write_fenced(PGconn* db, const std::string& resource, std::uint64_t token,
-                  std::chrono::milliseconds idle_limit, const auto& write) {
+                  std::chrono::milliseconds idle_limit, const auto& work) {
     const std::string digits = std::to_string(token);
     run_sql(db, "BEGIN");
     try {
@@ -36,7 +36,7 @@ bool write_fenced(PGconn* db, const std::string& resource, std::uint64_t token,
         run_sql(db, "SET LOCAL lock_timeout = " + std::to_string(2 * idle_limit.count()));
         const bool is_admitted =
             run_sql(db, redlock::postgres_fence, {resource.c_str(), digits.c_str()}) == 1;
-        if (is_admitted) write();
+        if (is_admitted) work();
         run_sql(db, is_admitted ? "COMMIT" : "ROLLBACK");
         return is_admitted;
     } catch (...) {

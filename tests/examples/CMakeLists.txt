@@ -49,6 +49,12 @@ else()
   redlock_not_built(examples.global_log examples spdlog)
 endif()
 
+if(TARGET example_transfer)
+  redlock_example_test(examples.transfer check_transfer.py $<TARGET_FILE:example_transfer>)
+else()
+  redlock_not_built(examples.transfer examples libpq)
+endif()
+
 if(TARGET example_metrics)
   redlock_example_test(examples.metrics check_metrics.py $<TARGET_FILE:example_metrics>)
   set_property(TEST examples.metrics APPEND PROPERTY LABELS manual)

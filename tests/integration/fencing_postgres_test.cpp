@@ -217,25 +217,53 @@ TEST_F(FencedPostgres, the_recipe_refuses_a_token_of_0) {
     EXPECT_THROW(write_fenced(session.get(), resource, 0, patience, write), std::runtime_error);
 }
 
-// The statement that docs/guide/fencing.md starts with.
-TEST_F(FencedPostgres, the_guides_update_refuses_a_late_token_and_0) {
-    std::ifstream page{project_folder() / "docs/guide/fencing.md"};
-    std::string update;
-    while (std::getline(page, update) && !update.starts_with("UPDATE ")) continue;
-    ASSERT_TRUE(page);
-    PostgresSession session{*server};
-    session.run("CREATE TEMPORARY TABLE orders (id int, state text, fence BIGINT NOT NULL DEFAULT 0)");
-    session.run("INSERT INTO orders (id) VALUES (42)");
-    const auto pays = [&](std::uint64_t token) {
-        session.run("UPDATE orders SET state = 'open'");
-        session.run(update, {std::to_string(token)});
-        return session.run("SELECT state FROM orders").at(0) == "paid";
-    };
-    EXPECT_FALSE(pays(0));
-    EXPECT_TRUE(pays(any_day));
-    EXPECT_TRUE(pays(any_day));
-    EXPECT_FALSE(pays(any_day - 1));
-    EXPECT_FALSE(pays(0));
+/// Runs the two statements that docs/guide/fencing.md starts with, on an account that has 100.
+class GuidesAccount {
+   public:
+    explicit GuidesAccount(const PostgresServer& server) : session_{server} {
+        std::ifstream page{project_folder() / "docs/guide/fencing.md"};
+        for (std::string line; std::getline(page, line);) {
+            if (line.starts_with("UPDATE ")) statements_.push_back(line);
+        }
+        session_.run(
+            "CREATE TEMPORARY TABLE accounts (id int, balance int, fence BIGINT NOT NULL DEFAULT 0)");
+        session_.run("INSERT INTO accounts (id, balance) VALUES (42, 100)");
+    }
+
+    std::vector<std::string> read(std::uint64_t token) {
+        return session_.run(statements_.at(0), {std::to_string(token)});
+    }
+    bool writes(std::uint64_t token, const std::string& balance) {
+        session_.run(statements_.at(1), {std::to_string(token), balance});
+        return session_.run("SELECT balance FROM accounts").at(0) == balance;
+    }
+
+   private:
+    PostgresSession session_;
+    std::vector<std::string> statements_;
+};
+
+TEST_F(FencedPostgres, the_guides_updates_refuse_a_late_token_and_0) {
+    GuidesAccount account{*server};
+    EXPECT_THAT(account.read(0), ElementsAre());
+    EXPECT_FALSE(account.writes(0, "1"));
+    EXPECT_THAT(account.read(any_day), ElementsAre("100"));
+    EXPECT_TRUE(account.writes(any_day, "90"));
+    EXPECT_THAT(account.read(any_day), ElementsAre("90"));
+    EXPECT_TRUE(account.writes(any_day, "80"));
+    for (const std::uint64_t token : {any_day - 1, std::uint64_t{0}}) {
+        EXPECT_THAT(account.read(token), ElementsAre());
+        EXPECT_FALSE(account.writes(token, "1"));
+    }
+}
+
+TEST_F(FencedPostgres, the_guides_updates_lose_no_update) {
+    GuidesAccount account{*server};
+    EXPECT_THAT(account.read(33), ElementsAre("100"));
+    EXPECT_FALSE(account.writes(34, "1")) << "a holder has written without recording its token";
+    EXPECT_THAT(account.read(34), ElementsAre("100"));
+    EXPECT_FALSE(account.writes(33, "90"));
+    EXPECT_TRUE(account.writes(34, "80"));
 }
 
 TEST_F(FencedPostgres, a_stalled_holder_lets_its_successor_in_and_cannot_commit) {
