@@ -27,6 +27,7 @@
 #include <utility>
 
 #include <redlock/asio.hpp>
+#include <redlock/production.hpp>
 
 namespace {
 
@@ -40,6 +41,7 @@ std::map<std::string, long> balances;
 asio::awaitable<std::string> book(redlock::asio::Redlock& locks, std::string account, long amount) {
     auto lock = co_await locks.async_lock("account/" + account, {.ttl = 10s, .wait = 5s}, use_awaitable);
     if (!lock) co_return "busy: " + lock.error().message();
+    if (!lock->owns_lock()) co_return "busy: the lock has expired";  // test this again after each co_await
     balances[account] += amount;  // pass lock->fencing_token() if the database checks it
     co_return account + " has " + std::to_string(balances[account]);
 }
@@ -81,7 +83,8 @@ int main(int argc, char** argv) {
     }
     try {
         asio::io_context context{1};
-        redlock::asio::Redlock locks{context, argv[1]};
+        const auto settings = redlock::Settings::from({{"nodes", argv[1]}});
+        redlock::asio::Redlock locks{context, settings.nodes, settings.options};
         asio::signal_set signals{context, SIGINT, SIGTERM};
         signals.async_wait([&](std::error_code, int) { context.stop(); });
         asio::co_spawn(context, listen(locks, static_cast<std::uint16_t>(std::stoi(argv[2]))),

@@ -8,7 +8,7 @@
 #include <string>
 #include <thread>
 
-#include <redlock/redlock.hpp>
+#include <redlock/production.hpp>
 
 #include "support/redis.hpp"
 
@@ -29,7 +29,8 @@ std::string cached(redlock::Redlock& locks, example::Redis& cache, const std::st
     if (auto value = cache.get(key)) return *value;  // an earlier holder has computed it meanwhile
 
     std::string value = compute();
-    cache.run("SET %s %s EX 60", key, value);  // before the lock is released
+    // If the lock is lost, a later holder may have stored a newer value.
+    if (lock.owns_lock()) cache.run("SET %s %s EX 60", key, value);
     return value;
 }
 
@@ -37,7 +38,7 @@ std::string cached(redlock::Redlock& locks, example::Redis& cache, const std::st
 
 int main(int argc, char** argv) try {
     if (argc != 3) return std::cerr << "usage: cache URI,URI,... DATA_URI   (the nodes, and the cache)\n", 2;
-    redlock::Redlock locks{argv[1]};
+    redlock::Redlock locks{redlock::Settings::from({{"nodes", argv[1]}})};
     example::Redis cache{redlock::Endpoint{argv[2]}};
     std::cout << cached(locks, cache, "example/cache") + '\n';
 } catch (const std::exception& error) {

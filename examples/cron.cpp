@@ -3,8 +3,8 @@
 //
 // Start it on any number of machines. One instance is elected and runs the job every second: it runs COMMAND
 // or prints a line. The others wait. If that instance exits, another takes over at once; if it crashes,
-// another takes over after the ttl. The first Ctrl-C or SIGTERM lets the running job finish; a second one
-// exits at once.
+// another takes over after the ttl. The first Ctrl-C or SIGTERM lets the running job finish; another one,
+// more than a second later, exits at once.
 
 #include <chrono>
 #include <cstdint>
@@ -17,12 +17,11 @@
 #include <string_view>
 
 #include <redlock/leader.hpp>
-#include <redlock/observer.hpp>
-#include <redlock/redlock.hpp>
+#include <redlock/production.hpp>
+#include <redlock/signals.hpp>
 
 #include "cron/command.hpp"
 #include "support/pause.hpp"
-#include "support/stop_on_signals.hpp"
 
 using namespace std::chrono_literals;
 
@@ -42,8 +41,8 @@ Job job_of(const std::string& name, const std::string& command) {
     if (!command.empty()) {
         return [command](auto token, const auto& expiring) { cron::run_command(command, token, expiring); };
     }
-    return [name](auto token, const auto& expiring) {
-        if (!expiring.stop_requested()) say(name, "runs the job, fencing token " + std::to_string(token));
+    return [name](auto token, const auto& /*expiring*/) {
+        say(name, "runs the job, fencing token " + std::to_string(token));
     };
 }
 
@@ -59,7 +58,8 @@ void run(std::string_view name, const Job& job, const redlock::Lock& lock) {
 void serve(redlock::Redlock& locks, std::string_view name, const Job& job, const std::stop_token& stop) {
     const auto lead = [&](const redlock::Lock& lock, const std::stop_token& end) {
         say(name, "has the lock");
-        while (!end.stop_requested()) {
+        // After a pause of the process, `end` fires late, but remaining() is exact.
+        while (!end.stop_requested() && lock.remaining() > stop_time) {
             run(name, job, lock);
             example::pause(1s, end);
         }
@@ -73,17 +73,9 @@ void serve(redlock::Redlock& locks, std::string_view name, const Job& job, const
 int main(int argc, char** argv) {
     if (argc != 3 && argc != 4) return std::cerr << "usage: cron URI,URI,... NAME [COMMAND]\n", 2;
     try {
-        const example::StopOnSignals signals;
         const std::string name = argv[2];
-        redlock::Options options;
-        options.owner = name;
-        options.observer =
-            redlock::log_to([&](redlock::Level, std::string_view text) { say(name, std::string{text}); },
-                            redlock::Level::warning);
-        // This is short because it is an example. Keep the default if a job's writes carry the fencing token.
-        options.fence_ttl = 1min;
-        redlock::Redlock locks{std::string_view{argv[1]}, options};
-        serve(locks, name, job_of(name, argc == 4 ? argv[3] : ""), signals.token());
+        redlock::Redlock locks{redlock::Settings::from({{"nodes", argv[1]}, {"owner", name}})};
+        serve(locks, name, job_of(name, argc == 4 ? argv[3] : ""), redlock::stop_on_signals());
         return 0;
     } catch (const std::exception& error) {
         std::cerr << error.what() << '\n';

@@ -21,6 +21,7 @@
 #include <vector>
 
 #include <redlock/async.hpp>
+#include <redlock/production.hpp>
 
 namespace {
 
@@ -45,8 +46,9 @@ struct NextTick {
 redlock::Task<> work(redlock::Redlock& locks, std::string name, State& state) {
     auto lock = co_await locks.async_lock(name, {.ttl = 10s, .wait = 5s});
     if (lock) {
-        ++state.locked;
         co_await NextTick{state};
+        // The task may resume late, so test the lock after each co_await.
+        if (lock->owns_lock()) ++state.locked;  // the work
         const auto unlocked = co_await lock->async_unlock();
         if (!unlocked) std::cerr << unlocked.error().message() << '\n';
     } else {
@@ -77,7 +79,7 @@ void on_tick(State& state) {
 }
 
 void run(const std::string& nodes, const std::string& name, int tasks) {
-    redlock::Redlock locks{nodes};
+    redlock::Redlock locks{redlock::Settings::from({{"nodes", nodes}})};
     const int loop = ::epoll_create1(EPOLL_CLOEXEC);
     const int timer = start_ticking();
     watch(loop, timer);

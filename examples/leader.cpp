@@ -6,45 +6,35 @@
 
 #include <exception>
 #include <iostream>
-#include <memory>
 #include <stop_token>
 #include <string>
-#include <string_view>
 
 #include <redlock/inspect.hpp>
 #include <redlock/leader.hpp>
-#include <redlock/observer.hpp>
+#include <redlock/production.hpp>
+#include <redlock/signals.hpp>
 
 #include "support/pause.hpp"
-#include "support/stop_on_signals.hpp"
 
 using namespace std::chrono_literals;
 
 namespace {
 
-std::shared_ptr<redlock::Observer> warnings() {
-    // Not std::cerr, which flushes std::cout, even in the middle of another thread's line.
-    const auto print = [](redlock::Level, std::string_view text) { std::clog << std::string{text} + '\n'; };
-    return redlock::log_to(print, redlock::Level::warning);
-}
-
-// [lead]
 void stand_by(const std::string& nodes, const std::string& address, const std::stop_token& stop) {
     // Every client can read the holder's owner.
-    redlock::Redlock locks{nodes, {.owner = address, .observer = warnings()}};
-    const auto lead = [&](const redlock::Lock& lock, const std::stop_token& lost) {
+    redlock::Redlock locks{redlock::Settings::from({{"nodes", nodes}, {"owner", address}})};
+    const auto lead = [&](const redlock::Lock& lock, const std::stop_token& end) {
         std::cout << address << " leads, fencing token " << lock.fencing_token() << std::endl;
-        while (!lost.stop_requested()) example::pause(1s, lost);  // serve requests here
+        while (!end.stop_requested() && lock.remaining() > 500ms)
+            example::pause(100ms, end);  // serve a request here, in at most 500 ms
         std::cout << address << " steps down" << std::endl;
     };
     // A leader that is cut off has 500 ms to step down before its lock expires.
     redlock::LeaderElection{locks, "example/leader", lead, {.ttl = 2s, .stop_time = 500ms}}.run(stop);
 }
-// [lead end]
 
-// [follow]
 void follow(const std::string& nodes, const std::stop_token& stop) {
-    redlock::Redlock locks{nodes, {.observer = warnings()}};
+    redlock::Redlock locks{redlock::Settings::from({{"nodes", nodes}})};
     for (std::string address; !stop.stop_requested(); example::pause(250ms, stop)) {
         const redlock::Inspection seen = locks.inspect("example/leader").value();
         // If no quorum agrees, keep the last address.
@@ -53,7 +43,6 @@ void follow(const std::string& nodes, const std::stop_token& stop) {
         std::cout << "the client talks to " << (address.empty() ? "nobody" : address) << std::endl;
     }
 }
-// [follow end]
 
 }  // namespace
 
@@ -61,8 +50,8 @@ int main(int argc, char** argv) try {
     const std::string role = argc == 3 ? argv[2] : "";
     if (role.empty() || (role.starts_with('-') && role != "--follow"))
         return std::cerr << "usage: leader URI,URI,... ADDRESS|--follow\n", 2;
-    const example::StopOnSignals signals;
-    role == "--follow" ? follow(argv[1], signals.token()) : stand_by(argv[1], role, signals.token());
+    const std::stop_token stop = redlock::stop_on_signals();
+    role == "--follow" ? follow(argv[1], stop) : stand_by(argv[1], role, stop);
 } catch (const std::exception& error) {
     return std::cerr << error.what() << '\n', 1;
 }

@@ -11,6 +11,7 @@
 #include <string>
 
 #include <redlock/async.hpp>
+#include <redlock/production.hpp>
 
 namespace {
 
@@ -31,7 +32,7 @@ constexpr int job_count = 100;
 
 redlock::Task<> do_job(Jobs& jobs, int number) {
     auto lock = co_await jobs.locks.async_try_lock(jobs.name + "/" + std::to_string(number), 10s);
-    if (lock) ++jobs.done;
+    if (lock && lock->owns_lock()) ++jobs.done;  // the work
     if (!lock && lock.error() != redlock::errc::contended) std::cerr << lock.error().message() << '\n';
     if (++jobs.ended == job_count) uv_close(reinterpret_cast<uv_handle_t*>(&jobs.handle), nullptr);
 }
@@ -47,7 +48,7 @@ void on_readable(uv_poll_t* handle, int /*status*/, int /*events*/) {
 }
 
 void run(const std::string& nodes, const std::string& name) {
-    Jobs jobs{redlock::Redlock{nodes}, name};
+    Jobs jobs{redlock::Redlock{redlock::Settings::from({{"nodes", nodes}})}, name};
     uv_loop_t* const loop = uv_default_loop();
     uv_poll_init(loop, &jobs.handle, jobs.locks.native_handle());
     uv_timer_init(loop, &jobs.arrival);

@@ -20,11 +20,12 @@
 
 #include <prometheus/exposer.h>
 #include <prometheus/registry.h>
+#include <redlock/observer.hpp>
+#include <redlock/production.hpp>
 #include <redlock/prometheus.hpp>
-#include <redlock/redlock.hpp>
+#include <redlock/signals.hpp>
 
 #include "support/pause.hpp"
-#include "support/stop_on_signals.hpp"
 
 using namespace std::chrono_literals;
 
@@ -40,10 +41,13 @@ void work(redlock::Redlock& locks, const std::stop_token& stop, std::atomic<bool
     while (!stop.stop_requested() && !has_lost) {
         const std::string customer = "orders/" + std::to_string(random() % 3);
         auto lock = locks.lock(customer, {.ttl = 3s, .wait = 100ms, .renew = true, .stop = stop});
+        if (!lock) {
+            example::pause(15ms, stop);
+            continue;
+        }
         // Now and then the work takes so long that the lock is renewed.
         const auto time = random() % 50 == 0 ? 1200ms : std::chrono::milliseconds{random() % 30};
-        std::this_thread::sleep_for(time);
-        if (!lock) continue;
+        if (lock->remaining() > time) std::this_thread::sleep_for(time);  // the work
         const auto released = lock->unlock();
         if (!released && released.error() == redlock::errc::lost) has_lost = true;
     }
@@ -54,26 +58,27 @@ void work(redlock::Redlock& locks, const std::stop_token& stop, std::atomic<bool
 int main(int argc, char** argv) {
     if (argc != 2 && argc != 3) return std::cerr << "usage: metrics URI,URI,... [ADDRESS]\n", 2;
     try {
-        const example::StopOnSignals signals;
+        const std::stop_token stop = redlock::stop_on_signals();
         const std::string address = argc == 3 ? argv[2] : "127.0.0.1:9469";
         const auto registry = std::make_shared<prometheus::Registry>();
         prometheus::Exposer exposer{address};
         exposer.RegisterCollectable(registry);
 
-        redlock::Options options;
-        options.observer = std::make_shared<redlock::PrometheusObserver>(
+        auto settings = redlock::Settings::from({{"nodes", argv[1]}});
+        const auto metrics = std::make_shared<redlock::PrometheusObserver>(
             registry, redlock::PrometheusOptions{.labels = {{"service", "shop"}}, .resource_label = kind_of});
-        redlock::Redlock locks{std::string_view{argv[1]}, options};
+        settings.options.observer = redlock::combine_observers({settings.options.observer, metrics});
+        redlock::Redlock locks{settings};
         std::cout << "http://" << address << "/metrics\n" << std::flush;
         std::atomic<bool> has_lost{false};
         std::vector<std::jthread> workers;
         workers.reserve(4);
-        for (int i = 0; i < 4; ++i) workers.emplace_back([&] { work(locks, signals.token(), has_lost); });
+        for (int i = 0; i < 4; ++i) workers.emplace_back([&] { work(locks, stop, has_lost); });
         for (std::jthread& worker : workers) worker.join();
         if (!has_lost) return 0;
         // Without another scrape, this would look like an orderly exit, and no alert would fire.
         std::cerr << "a lock was lost; staying up for a scrape\n";
-        example::pause(2 * scrape_interval, signals.token());
+        example::pause(2 * scrape_interval, stop);
         return 1;
     } catch (const std::exception& error) {
         return std::cerr << error.what() << '\n', 1;

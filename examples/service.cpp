@@ -6,8 +6,9 @@
 // It settles a batch of orders each second, which here means that it counts the batches in a Redis. That
 // server stands for your database. Link redlock::compiled (or redlock::redlock) and hiredis::hiredis.
 //
-// The exit status is 0 after SIGTERM or Ctrl-C, 2 if a setting is malformed, and 1 if the lock is lost, or
-// if no quorum answers or accepts the login for 30 s. Let your service manager restart it after a 1.
+// It stands by through outages, and after it has lost the lock. The exit status is 0 after SIGTERM or Ctrl-C,
+// 2 if a setting is malformed, and 1 if the database refuses its fencing token. Let your service manager
+// restart it after a 1.
 
 #include <hiredis/hiredis.h>
 #include <signal.h>
@@ -24,10 +25,11 @@
 #include <stdexcept>
 #include <stop_token>
 #include <string>
-#include <thread>
 
 #include <redlock/hiredis/fenced.hpp>
+#include <redlock/leader.hpp>
 #include <redlock/production.hpp>
+#include <redlock/signals.hpp>
 
 using namespace std::chrono_literals;
 
@@ -36,23 +38,6 @@ namespace {
 /// The longest that one batch can take: three steps at the store, of a second each.
 constexpr auto batch_time = 3s;
 constexpr timeval store_timeout{.tv_sec = 1, .tv_usec = 0};
-
-// [signals]
-/// Turns SIGTERM and Ctrl-C into a stop request. Call it before any thread starts. If you start other
-/// programs, unblock the signals for them.
-std::stop_token stop_on_signals() {
-    sigset_t signals{};
-    sigemptyset(&signals);
-    sigaddset(&signals, SIGTERM);
-    sigaddset(&signals, SIGINT);
-    pthread_sigmask(SIG_BLOCK, &signals, nullptr);
-    std::stop_source stop;
-    std::thread{[=]() mutable {
-        if (int number = 0; sigwait(&signals, &number) == 0) stop.request_stop();
-    }}.detach();
-    return stop.get_token();
-}
-// [signals end]
 
 /// Sleeps, but wakes up for a stop request.
 void pause(std::chrono::milliseconds time, const std::stop_token& stop) {
@@ -98,27 +83,14 @@ redlock::Result<long long> settle_batch(const redlock::Endpoint& store, std::uin
 
 // ---- the service -----------------------------------------------------------------------------------------
 
-int serve(const redlock::Settings& settings, const redlock::Endpoint& store,
-          const std::stop_token& stop) try {
-    redlock::Redlock locks{settings};
-
-    // The lock is released when this function returns, so a standby takes over at once.
-    const auto lock = locks.lock("orders/42", {.ttl = 10s,  // how soon it takes over after a crash
-                                               .wait = redlock::forever,
-                                               .renew = true,
-                                               .renew_limit = redlock::forever,
-                                               .stop = stop,
-                                               .wait_unreachable = 30s});
-    if (stop.stop_requested()) return 0;
-    const std::uint64_t token = lock.value().fencing_token();
-    std::cout << "holds the lock, fencing token " << token << std::endl;
-
-    // Begin a batch only if it can end before the lock does.
-    const std::stop_token expiring = lock->expiring(batch_time);
-    for (; !stop.stop_requested(); pause(1s, stop)) {
-        if (expiring.stop_requested()) throw std::runtime_error{"the lock is lost, or about to expire"};
-        // A paused process can be late even so. The fencing token stops its write.
-        const auto batch = settle_batch(store, token);
+/// Works for as long as this instance leads.
+void lead(const redlock::Endpoint& store, const redlock::Lock& lock, const std::stop_token& end) {
+    std::cout << "holds the lock, fencing token " << lock.fencing_token() << std::endl;
+    // Begin a batch only if it can end before the lock does. After a pause of the process, `end` fires late,
+    // but remaining() is exact.
+    for (; !end.stop_requested() && lock.remaining() > batch_time; pause(1s, end)) {
+        // A pause within a batch can make it late even so. The fencing token stops its write.
+        const auto batch = settle_batch(store, lock.fencing_token());
         if (batch) {
             std::cout << "settled batch " << *batch << std::endl;
         } else if (batch.error() == redlock::errc::fenced) {
@@ -127,6 +99,15 @@ int serve(const redlock::Settings& settings, const redlock::Endpoint& store,
             std::cerr << "a batch may have failed at the store: " + batch.error().message() + '\n';
         }
     }
+    std::cout << "steps down" << std::endl;
+}
+
+int serve(const redlock::Settings& settings, const redlock::Endpoint& store) try {
+    redlock::Redlock locks{settings};
+    const auto work = [&](const redlock::Lock& lock, const std::stop_token& end) { lead(store, lock, end); };
+    // A standby takes over at once after SIGTERM, and within the ttl after a crash.
+    redlock::LeaderElection election{locks, "orders/42", work, {.ttl = 10s, .stop_time = batch_time}};
+    election.run(redlock::stop_on_signals());
     return 0;
 } catch (const std::exception& error) {
     std::cerr << error.what() << '\n';
@@ -139,7 +120,7 @@ int main() try {
     const auto settings = redlock::Settings::from_environment();
     const auto store = store_from_environment();
     static_cast<void>(signal(SIGPIPE, SIG_IGN));  // a closed connection must not kill the holder
-    return serve(settings, store, stop_on_signals());
+    return serve(settings, store);
 } catch (const std::exception& error) {
     std::cerr << error.what() << '\n';
     return 2;

@@ -66,6 +66,7 @@ class Worker {
             lock = locks_.lock(job_.resource, {.ttl = ttl, .wait = 3s});
         }
         if (!lock) return tell_failed(lock.error());
+        if (!lock->owns_lock()) return;  // this process was paused
         witness_.enter(job_.worker, lock->fencing_token());
         tell_held(*lock);
         std::this_thread::sleep_for(some(330ms, 430ms));  // the work
@@ -116,6 +117,7 @@ class Worker {
         for (;;) {
             auto lock = locks_.try_lock(job_.resource, ttl);
             if (lock) {
+                if (!lock->owns_lock()) continue;  // this process was paused
                 witness_.enter(job_.worker, lock->fencing_token());
                 tell_held(*lock);
                 std::this_thread::sleep_for(250ms);

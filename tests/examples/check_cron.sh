@@ -9,13 +9,14 @@ source "$(dirname -- "${BASH_SOURCE[0]}")/../support/script_parts.sh"
 
 program=$1
 has_failed_twice() { [[ $(grep -c 'the job failed: ended with status 3' "$directory/failing.log") -ge 2 ]]; }
-# Succeeds if the program has stopped catching SIGINT.
-is_by_default() { ((16#$(sed -n 's/^SigCgt:[[:space:]]*//p' "/proc/$cron/status") & 1 << 1)) && return 1 || return 0; }
 has_ended() { ! kill -0 "$1" 2>/dev/null; }
+ends_on_sigint() { ! kill -INT "$cron"; }
+microseconds() { echo "${EPOCHREALTIME//[!0-9]/}"; }
 
 # start <name> <job>: starts the program, sets `cron` to its pid and sends its output to <name>.log.
 start() {
-    "$program" "unix://$directory/node.sock" "$1" "$2" >"$directory/$1.log" 2>&1 &
+    # The shell starts a background job with SIGINT ignored.
+    env --default-signal=INT "$program" "unix://$directory/node.sock" "$1" "$2" >"$directory/$1.log" 2>&1 &
     cron=$!
     pids+=("$cron")
 }
@@ -41,13 +42,11 @@ while read -r name mask; do
     (((16#$mask & (1 << 1 | 1 << 14)) == 0)) || fail "a job inherits $name $mask"
 done <"$directory/masks"
 
-# A second signal does not wait for the job, and ends the job too.
+# A signal that comes more than a second after the first does not wait for the job, and ends the job too.
 start hanging "echo \$\$ >'$directory/running'; exec sleep 1000"
 await 'no job was run' grep -q . "$directory/running"
 read -r job <"$directory/running"
-kill -INT "$cron"
-await 'the first signal was not taken' is_by_default
-has_ended "$cron" && fail 'the first signal did not wait for the job'
-kill -INT "$cron"
-await 'a second signal did not end it' has_ended "$cron"
+first=$(microseconds)
+await 'a later signal did not end it' ends_on_sigint
+(($(microseconds) - first > 1000000)) || fail 'the first signal did not wait for the job'
 await 'the job outlives it' has_ended "$job"

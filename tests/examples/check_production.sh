@@ -1,69 +1,97 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Checks that examples/production releases its lock on SIGTERM, keeps it while the nodes restart in turn, and stops if it
-# is lost:  check_production.sh PROGRAM
+# Checks that examples/production reports bad settings, needs no input, hands over on SIGTERM, keeps its lock while the nodes
+# restart in turn, and competes again after a loss:  check_production.sh PROGRAM
+# check_copies.py has the cases that take longer.
 set -euo pipefail
 
 # shellcheck source=tests/support/script_parts.sh
 source "$(dirname -- "${BASH_SOURCE[0]}")/../support/script_parts.sh"
 
+program=$1
 declare -A pid_of
+export REDISCLI_AUTH=secret REDLOCK_PASSWORD=secret REDLOCK_NODES
+REDLOCK_NODES=$(uris_of a b c)
+
 start_node() {
     rm -f -- "$directory/$1.sock"
-    server_options=(--appendonly yes --appendfsync always --maxmemory-policy noeviction --appendfilename "$1.aof")
+    server_options=(--requirepass secret --appendonly yes --appendfsync always --appendfilename "$1.aof")
     start_servers "$1"
     pid_of[$1]=${pids[-1]}
 }
+start() {
+    "$program" </dev/null >"$directory/$1.log" 2>&1 &
+    pid_of[$1]=$!
+    pids+=("$!")
+}
+says() { await "$1 does not say '$2'" grep -qE -- "$2" "$directory/$1.log"; }
+has_ended() { ! kill -0 "${pid_of[$1]}"; }
+# ends_with <copy> <status>
+ends_with() {
+    local status=0
+    await "$1 does not exit" has_ended "$1"
+    wait "${pid_of[$1]}" || status=$?
+    [[ $status -eq $2 ]] || fail "$1 exits with $status, not $2"
+}
+shut_down() {
+    kill -TERM "${pid_of[$1]}" || fail "$1 has exited by itself"
+    ends_with "$1" 0
+}
+has_held() { [[ $(grep -c '^holds the lock$' "$directory/$1.log") -eq $2 ]]; }
 has_lock() { [[ $(query "$1" EXISTS orders/42) == 1 ]]; }
 lasts_over() { (($(query "$1" PTTL orders/42) > $2)); }
-has_done() { grep -q "^$1, fencing token [1-9]" "$directory/service.log"; }
-
-env -u REDLOCK_NODES "$1" 2>"$directory/unset.log" && fail 'it ends well without nodes'
-grep -q 'node' "$directory/unset.log" || fail 'it does not say that it has no nodes'
+has_standbys() { [[ $(query a ZCARD '{orders/42}:redlock-queue') == "$1" ]]; }
 
 for node in a b c; do start_node "$node"; done
-mkfifo "$directory/jobs"
-exec 3<>"$directory/jobs"
-program=$1
-start() {
-    REDLOCK_NODES=$(uris_of a b c) "$program" <"$directory/jobs" >>"$directory/service.log" 2>&1 3>&- &
-    service=$!
-    pids+=("$service")
-}
-is_queued() { [[ $(query a EXISTS '{orders/42}:redlock-queue') == 1 ]]; }
 
-# SIGTERM ends a holder that waits for the rest of a line, and a program that waits for the lock.
-start
-holder=$service
-printf 'zeroth\nhalf a' >&3
-await 'it does no work' has_done zeroth
-start
-await 'the second program does not wait' is_queued
-for pid in "$service" "$holder"; do
-    kill -TERM "$pid"
-    wait "$pid" || fail "it exits with $? on SIGTERM"
+REDLOCK_NODES='' start unset
+ends_with unset 1
+says unset REDLOCK_NODES
+REDLOCK_QUARANTINE=soon start malformed
+ends_with malformed 1
+says malformed REDLOCK_QUARANTINE
+
+# The password may be in the middle of a change, so the program stands by.
+REDLOCK_PASSWORD=hunter2 start refused
+says refused WRONGPASS
+shut_down refused
+! grep -q 'hunter2\|holds the lock' "$directory/refused.log" || fail 'it shows a wrong password, or locks with it'
+
+start old
+await 'it does not take the lock' has_held old 1
+start idle
+await 'there is no standby' has_standbys 1
+shut_down idle
+await 'the standby stays in the queue' has_standbys 0
+
+start new
+await 'there is no successor' has_standbys 1
+has_held new 0 || fail 'a standby holds the lock'
+shut_down old
+released=0
+for node in a b c; do
+    [[ $(query $node GET orders/42) == *":${pid_of[old]}:"* ]] || ((++released))
 done
-[[ $(for node in a b c; do query $node EXISTS orders/42; done | grep -c 0) -ge 2 ]] || fail 'SIGTERM does not release the lock'
-
-echo >>"$directory/service.log"
-start
-echo first >&3
-await 'the successor does no work' has_done first
+((released >= 2)) || fail 'SIGTERM does not release the lock'
+await 'the successor does not take over' has_held new 1
 
 for node in a b c; do await "node $node does not get the lock" has_lock "$node"; done
+token=$(query c GET orders/42)
+[[ $token == *":${pid_of[new]}:"* ]] || fail 'the token does not name its owner'
 for node in a b c; do
     kill -KILL "${pid_of[$node]}"
     wait "${pid_of[$node]}" 2>/dev/null || true
-    start_node "$node" 3>&- # or the node would keep the program's input open
+    start_node "$node"
     await "node $node has forgotten the lock" has_lock "$node"
 done
 query c PEXPIRE orders/42 8000 >/dev/null
 await 'it does not renew the lock after the restarts' lasts_over c 8000
-echo second >&3
-await 'it has lost the lock in the restarts' has_done second
+[[ $(query c GET orders/42) == "$token" ]] || fail 'it has lost the lock in the restarts'
 
 for node in a b c; do query "$node" SET orders/42 another-holder >/dev/null; done
-await 'it does not log the loss' grep -q 'orders/42.* lost\|lost.*orders/42' "$directory/service.log"
-status=0
-wait "$service" || status=$?
-[[ $status -eq 1 ]] || fail "it exits with $status after it has lost the lock"
+says new 'orders/42.* lost|lost.*orders/42'
+await 'it does not stand by after the loss' has_standbys 1
+has_held new 1 || fail "it holds another's lock"
+for node in a b c; do query "$node" DEL orders/42 >/dev/null; done
+await 'it does not take the lock again' has_held new 2
+shut_down new

@@ -66,5 +66,8 @@ query store DEL batches:fence >/dev/null
 start last
 says last 'settled batch'
 for node in a b c; do query $node SET orders/42 another-holder >/dev/null; done
-ends_with last 1
 says last '^redlock: error: .*lost'
+says last '^steps down'
+await 'it does not stand by after the loss' has_standbys 1
+kill -TERM "${pid_of[last]}"
+ends_with last 0

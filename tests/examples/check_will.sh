@@ -51,7 +51,7 @@ service=$last
 holds second
 grep -q '^freed 1$' "$directory/second.log" || fail 'the restart has not executed the will'
 
-run standby orders "$REDLOCK_NODES" "$wills/another machine"
+run standby orders "$wills/another machine"
 await 'there is no standby' has_standby
 kill_and_wait "$service"
 sh -c "$(line_of ExecStopPost)" >"$directory/stop.log" || fail 'ExecStopPost has failed'
@@ -70,7 +70,7 @@ echo '--- beside a second container'
 # in_container <name> <first word of its command>: each has the volume at a path of its own.
 in_container() {
     local line path=$directory/$1-volume
-    line=$(sed -n "s/^ *command: \($2\)/exec \1/p" "$recipes/compose.yml" | sed "s/[$][$]/$/; s| /wills| $path|")
+    line=$(sed -n "s/^ *command: \($2\)/exec \1/p" "$recipes/compose.yml" | sed "s| /wills| $path|")
     if has_namespaces; then
         mkdir "$path"
         run "$1" "${in_namespaces[@]}" sh -c "mount --bind '$wills' '$path' && $line"
@@ -81,10 +81,10 @@ in_container() {
 }
 in_container watcher redlock
 await 'the watcher does not start' grep -q '^Watching' "$directory/watcher.log"
-in_container service sh
+in_container service orders
 service=$last
 holds service
-run elsewhere orders "$REDLOCK_NODES" "$wills/another machine"
+run elsewhere orders "$wills/another machine"
 await 'there is no standby' has_standby
 ! grep -q 'holds the lock' "$directory/elsewhere.log" || fail 'a live holder has lost its lock'
 kill_and_wait "$service"
