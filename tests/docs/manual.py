@@ -3,11 +3,13 @@
 """Checks the manual, which is the README and the pages outside docs/internals.
 
 - The README is short, and the index lists every page. So does the index of the internals.
+- The README's program for production is short.
 - A page outside the reference is short, starts with an example and ends with its limits.
 - No page names a commit, a seed, a rule or a test.
 - Only the pages for the API, the options and upgrading say since when something exists.
 - The reference has every option, finding and event of the headers, and the page on monitoring has every alert.
 - A page, or a section of the README, that names a setting's variable says that the plain constructor reads none.
+- A paragraph that says that no call throws names Mutex, whose lock() does.
 - Every page that the code names by its path exists.
 """
 
@@ -21,6 +23,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 README_WORDS_MAX = 1300
 PAGE_WORDS_MAX = 1200
 CONTRIBUTING_LINES_MAX = 60
+PROGRAM_LINES_MAX = 20
 INDEX = "docs/README.md"
 INTERNALS_INDEX = "docs/internals/README.md"
 WITH_HISTORY = {f"docs/reference/{name}.md" for name in ("api", "options", "upgrading")}
@@ -92,6 +95,21 @@ def unlisted_internals(texts):
             yield f"{path} is not in {INTERNALS_INDEX}"
 
 
+def long_program(texts):
+    found = re.search(r"^<!-- examples/production.cpp .*?```cpp\n(.*?)^```", texts["README.md"], re.M | re.DOTALL)
+    if not found:
+        yield "README.md has no program for production"
+    elif len(found[1].splitlines()) > PROGRAM_LINES_MAX:
+        yield f"the README's program for production has more than {PROGRAM_LINES_MAX} lines"
+
+
+def false_promises(texts):
+    for path, text in {"README.md": texts["README.md"], **pages_of(texts)}.items():
+        for paragraph in text.split("\n\n"):
+            if re.search(r"no\s+call\s+throws", paragraph, re.IGNORECASE) and "Mutex" not in paragraph:
+                yield f"{path} says that no call throws, but Mutex::lock() does"
+
+
 def missing_names(texts):
     for page, header, start, pattern in LISTS:
         declaration = re.split(r"\n *};", texts[check.HEADERS + header].partition(start)[2])[0]
@@ -130,7 +148,7 @@ def missing_pages(texts):
 
 def problems_of(texts):
     return [*wrong_pages(texts), *missing_names(texts), *missing_alerts(texts), *unexplained_variables(texts),
-            *missing_pages(texts), *unlisted_internals(texts)]
+            *missing_pages(texts), *unlisted_internals(texts), *long_program(texts), *false_promises(texts)]
 
 
 if __name__ == "__main__":

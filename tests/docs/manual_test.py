@@ -20,6 +20,13 @@ class Notices(unittest.TestCase):
         self.notices("more than 1300", "README.md", "## Limits", "word " * 1300)
         self.notices("more than 60 lines", "CONTRIBUTING.md", "\n", "\n\n")
 
+    def test_a_long_program(self):
+        self.notices("more than 20 lines", "README.md", "int main() try {", "\n" * 20 + "int main() try {")
+        self.notices("has no program", "README.md", "<!-- examples/production.cpp", "<!-- examples/other.cpp")
+
+    def test_a_false_promise(self):
+        self.notices("but Mutex::lock() does", PAGE, "## Limits", "No call throws because of the network.\n\n## Limits")
+
     def test_a_page_without_its_form(self):
         self.notices("does not start with an example", PAGE, "# Lock\n", "# Lock\n" + "word " * 80)
         self.notices("does not end with its limits", PAGE, "## Limits", "## Limits\n## More")

@@ -33,6 +33,26 @@ endforeach()
 redlock_example_test(examples.run check_run.sh $<TARGET_FILE:example_quickstart> $<TARGET_FILE:example_cron>)
 redlock_example_test(examples.build check_build.sh "${CMAKE_CXX_COMPILER}")
 
+# The README's program, with a line of work that check_copies.py can watch.
+if(REDLOCK_PYTHON3)
+  add_custom_command(
+    OUTPUT observed.cpp
+    COMMAND "${REDLOCK_PYTHON3}" "${CMAKE_CURRENT_SOURCE_DIR}/check_copies.py" --write observed.cpp
+    DEPENDS check_copies.py "${PROJECT_SOURCE_DIR}/examples/production.cpp"
+    VERBATIM)
+  redlock_program(redlock_observed COMPILED "${CMAKE_CURRENT_BINARY_DIR}/observed.cpp")
+  target_include_directories(redlock_observed PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
+  # The part "examples" builds the folder examples/, and the gate does not build cron.
+  add_dependencies(example_cron redlock_observed)
+  foreach(case IN ITEMS faults long_quarantine children late_work)
+    redlock_example_test(examples.copies.${case} check_copies.py ${case} $<TARGET_FILE:redlock_observed>
+                         $<TARGET_FILE_DIR:example_cron>)
+    set_tests_properties(examples.copies.${case} PROPERTIES TIMEOUT 240)
+  endforeach()
+else()
+  redlock_not_built(examples.copies examples python3)
+endif()
+
 set(loops "")
 foreach(name IN ITEMS example_epoll example_libuv example_accounts)
   if(TARGET ${name})
