@@ -25,6 +25,7 @@ class Transaction {
    public:
     explicit Transaction(PGconn* db) : db_{db} {
         if (PQstatus(db) != CONNECTION_OK) PQreset(db);
+        if (PQstatus(db) != CONNECTION_OK) throw DatabaseError{PQerrorMessage(db)};
         // If this process stalls before COMMIT, the server frees its rows for the next holder.
         check(PQexec(db,
                      "BEGIN ISOLATION LEVEL READ COMMITTED;"

@@ -203,7 +203,7 @@ class Bank:
     """What a case works with: the accounts a and b, which begin with 100 and 0."""
 
     def __init__(self, stack, program, servers):
-        self.servers = servers
+        self.program, self.servers = program, servers
         self.start = lambda **variables: Instance(stack, program, servers, **variables)
         self.instance = self.start()
         self.a, self.b = next(numbers), next(numbers)
@@ -358,6 +358,13 @@ def a_database_error_leaves_no_half_of_a_transfer(bank):
     expect((bank.pay("rent", 10), bank.state()), ("500 database error", (100, 10**18, 0)))
     bank.set_balance(bank.b, 0)
     expect((bank.pay("rent", 10), bank.state()), ("200 paid", (90, 10, 10)))
+
+
+@case
+def a_missing_database_is_named(bank):
+    ended = subprocess.run([bank.program, conninfo(bank.servers.home) + "_typo"], input="", capture_output=True,
+                           text=True, env=environment(REDLOCK_NODES=f"unix://{bank.servers.node}"), check=False)
+    expect((ended.returncode, "postgres_typo" in ended.stderr), (1, True))
 
 
 @case
