@@ -14,7 +14,6 @@ using namespace std::chrono_literals;
 
 namespace {
 
-// [global]
 // The observer owns the logger. spdlog::info() would reach one that is destroyed before `locks`.
 const auto to_spdlog = [logger = spdlog::default_logger()](redlock::Level level, std::string_view text) {
     switch (level) {
@@ -30,7 +29,6 @@ redlock::Redlock locks = [] {
     settings.options.observer = redlock::log_to(to_spdlog);
     return redlock::Redlock{settings};
 }();
-// [global end]
 
 }  // namespace
 

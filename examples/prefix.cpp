@@ -6,18 +6,15 @@
 #include <exception>
 #include <iostream>
 
-#include <redlock/redlock.hpp>
+#include <redlock/production.hpp>
 
 int main(int argc, char** argv) try {
     using namespace std::chrono_literals;
     if (argc != 2) return std::cerr << "usage: prefix redis://app:secret@HOST,...\n", 2;
-    const char* nodes = argv[1];
 
-    // [names]
-    redlock::Redlock locks{nodes, {.meta_prefix = "app:redlock-"}};
+    redlock::Redlock locks{redlock::Settings::from({{"nodes", argv[1]}, {"meta_prefix", "app:redlock-"}})};
     auto inside = locks.lock("app:{orders/42}", {.wait = 1s});  // counter: app:{orders/42}::redlock-fence
     auto outside = locks.try_lock("app:orders/42", 10s);        // counter: {app:orders/42}:redlock-fence
-    // [names end]
 
     std::cout << "app:{orders/42}: " << (inside ? "locked" : inside.error().message()) << '\n';
     std::cout << "app:orders/42: " << (outside ? "locked" : outside.error().message()) << '\n';
