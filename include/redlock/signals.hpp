@@ -13,13 +13,15 @@ namespace redlock { inline namespace REDLOCK_ABI {
 /// first, ends the process. Nothing else in the library installs a signal handler.
 ///
 /// - You may call it at any time, from any thread. Later calls return the same token.
-/// - It blocks no signal, so the programs that you start are not affected.
-/// - An ignored signal stays ignored, and a handler that you have installed before is still called. If you
-///   install one later, it replaces ours.
+/// - It blocks no signal, so these signals still end the programs that you start.
+/// - An ignored signal stays ignored, and a handler that you have installed before is still called. Do not
+///   install one later, and do not take these signals with sigwait() or signalfd().
+/// - Interrupted system calls restart. The token fires on a thread of the library, just after the handler. To
+///   end a blocking call, use a std::stop_callback, which must not throw.
 /// - In a forked child, the signals have their earlier effect until you call this function there. The child
 ///   then gets its own token.
-/// - The token's callbacks run on a thread of the library, and must not throw.
-/// - A shared library that calls it is never unloaded.
+/// - It keeps a descriptor, so do not call closefrom() afterwards. A shared library that calls it is never
+///   unloaded.
 ///
 /// Throws std::system_error if it cannot open a descriptor or start a thread.
 [[nodiscard]] inline std::stop_token stop_on_signals() { return detail::SignalRelay::token(); }

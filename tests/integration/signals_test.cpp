@@ -99,12 +99,36 @@ TEST(StopOnSignals, an_ignored_signal_stays_ignored) {
     });
 }
 
-TEST(StopOnSignals, fires_although_the_process_was_started_with_the_signals_blocked) {
-    in_own_process([] {
+TEST(StopOnSignals, fires_on_a_signal_that_an_inherited_mask_has_held_back) {
+    const auto run = [] {
         sigset_t all{};
         sigfillset(&all);
         ::pthread_sigmask(SIG_SETMASK, &all, nullptr);
-        EXPECT_TRUE(fires_on(SIGTERM, stop_on_signals()));
+        ::kill(::getpid(), SIGTERM);
+        const std::stop_token stop = stop_on_signals();
+        EXPECT_TRUE(eventually(patience, [&] { return stop.stop_requested(); }));
+    };
+    for (int race = 0; race < 5; ++race) in_own_process(run);
+}
+
+TEST(StopOnSignals, leaves_a_closed_standard_descriptor_to_the_program) {
+    in_own_process([] {
+        ::close(STDIN_FILENO);
+        const std::stop_token stop = stop_on_signals();
+        EXPECT_EQ(::open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO);
+        EXPECT_TRUE(fires_on(SIGTERM, stop));
+    });
+}
+
+TEST(StopOnSignals, calls_an_earlier_handler_once_if_it_has_asked_for_that) {
+    in_own_process([] {
+        struct sigaction action {};
+        action.sa_flags = static_cast<int>(SA_RESETHAND);
+        action.sa_handler = [](int /*signal*/) { ++earlier_calls; };
+        ::sigaction(SIGTERM, &action, nullptr);
+        static_cast<void>(stop_on_signals());
+        EXPECT_EQ(::raise(SIGTERM) + ::raise(SIGTERM), 0);
+        EXPECT_EQ(earlier_calls, 1);
     });
 }
 

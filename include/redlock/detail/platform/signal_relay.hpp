@@ -28,6 +28,10 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 class SignalRelay {
    public:
     [[nodiscard]] static std::stop_token token() {
+#ifdef __APPLE__
+        [[maybe_unused]] static thread_local volatile bool keeps_this_library_loaded = false;
+        keeps_this_library_loaded = true;
+#endif
         ModulePin pin = ModulePin::take();
         SignalRelay& relay = of_this_process(current());
         const std::lock_guard lock{relay.mutex_};
@@ -51,7 +55,7 @@ class SignalRelay {
     /// The action that our handler has replaced. A forked child inherits it with the handler.
     struct Earlier {
         std::atomic<const Action*> action;
-        std::atomic<bool> is_running;
+        std::atomic<bool> is_barred;  ///< it is running, or was to run only once
     };
 
     [[nodiscard]] static std::atomic<SignalRelay*>& current() noexcept {
@@ -75,6 +79,7 @@ class SignalRelay {
         before = action_of(signal);
         if (before.sa_handler == SIG_IGN || before.sa_sigaction == on_signal) return;
         earlier_of(signal).action = &before;
+        earlier_of(signal).is_barred = false;
         Action ours = before;
         ours.sa_sigaction = on_signal;
         ours.sa_flags = SA_SIGINFO | SA_RESTART | SA_ONSTACK;
@@ -88,10 +93,18 @@ class SignalRelay {
         ::pthread_sigmask(SIG_UNBLOCK, &one, nullptr);
     }
 
+    /// Avoids the standard descriptors, which a daemon closes and then replaces.
+    [[nodiscard]] static platform::WakeUp open_wake_up() {
+        for (std::vector<platform::WakeUp> opened(1);; opened.emplace_back()) {
+            if (opened.back().fd() > STDERR_FILENO) return std::move(opened.back());
+        }
+    }
+
     [[nodiscard]] std::vector<pollfd> watched() const { return {{wake_up_.fd(), POLLIN, 0}}; }
 
     /// This thread accepts both signals, because the process may have inherited a mask that blocks them.
     [[noreturn]] void run(std::vector<pollfd>& watched) noexcept {
+        { const std::lock_guard until_installed{mutex_}; }
         unblock(SIGTERM);
         unblock(SIGINT);
         for (;;) {
@@ -136,13 +149,13 @@ class SignalRelay {
     static void call_earlier(int signal, siginfo_t* info, void* context) {
         Earlier& earlier = earlier_of(signal);
         const Action& before = *earlier.action;
-        if (before.sa_handler == SIG_DFL || earlier.is_running.exchange(true)) return;
+        if (before.sa_handler == SIG_DFL || earlier.is_barred.exchange(true)) return;
         if ((before.sa_flags & SA_SIGINFO) != 0) {
             before.sa_sigaction(signal, info, context);
         } else {
             before.sa_handler(signal);
         }
-        earlier.is_running = false;
+        earlier.is_barred = (static_cast<unsigned>(before.sa_flags) & SA_RESETHAND) != 0;
     }
 
     [[noreturn]] static void end_process(int signal) noexcept {
@@ -153,7 +166,7 @@ class SignalRelay {
     }
 
     const pid_t process_ = ::getpid();
-    const platform::WakeUp wake_up_{};
+    const platform::WakeUp wake_up_ = open_wake_up();
     std::atomic<Time::rep> first_signal_{0};
     std::stop_source source_;
     std::mutex mutex_;
