@@ -36,7 +36,7 @@ The exit status is that of the command, or:
 To run a nightly job on one of several machines, put this in each crontab:
   PATH=/usr/local/bin:/usr/bin:/bin
   REDLOCK_NODES_FILE=/etc/redlock/nodes
-  0 3 * * * redlock run -n -E 0 --hold 1m --stop-time 5s --max-time 6h backup -- ./backup.sh
+  0 3 * * * redlock run -n -E 0 --hold 30s --stop-time 5s --max-time 6h backup -- ./backup.sh
 
 See redlock --help for the nodes, and man redlock for the rest.)";
 
