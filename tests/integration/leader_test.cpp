@@ -123,7 +123,8 @@ TEST(LeaderElectionOnNodes, a_wrong_password_ends_the_run_only_on_request) {
     };
     const auto run = [&](const std::stop_token& token) {
         Redlock locks{server.uri(), options};
-        LeaderElection{locks, "office", [](const Lock&, const std::stop_token&) { FAIL(); }}.run(token);
+        const auto never = [](const Lock& /*lock*/, const std::stop_token& /*end*/) { FAIL(); };
+        LeaderElection{locks, "office", never, {.ttl = 1min}}.run(token);
     };
     EXPECT_NO_THROW(run(stop.get_token()));
     stop = {};
@@ -146,7 +147,7 @@ TEST(LeaderElectionOnNodes, a_candidate_that_has_logged_in_stands_by_while_the_p
         server.query({"CONFIG", "SET", "requirepass", "secret"});
         server.query({"CLIENT", "KILL", "TYPE", "normal"});
     };
-    LeaderElection election{locks, "office", change_password};
+    LeaderElection election{locks, "office", change_password, {.ttl = 1min}};
     EXPECT_NO_THROW(election.run(stop.get_token()));
     EXPECT_EQ(refusals, 2);
 }
