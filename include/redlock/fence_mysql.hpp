@@ -21,7 +21,7 @@ inline constexpr std::string_view mysql_fence_table =
     ") ENGINE = InnoDB ROW_FORMAT = DYNAMIC";
 
 /// MySQL and MariaDB statement that records a token, unless a larger one is there. Its parameters are the
-/// resource, the token, and the token again. Run it first in the transaction that writes: it locks the
+/// resource, the token, and the token again. Run it first in each transaction, before any read: it locks the
 /// resource's row until commit. Then run mysql_fence_check, because the number of affected rows does not tell
 /// a late token from an equal one. Roll back after any error:
 /// - 1213, 1020: a deadlock, or a concurrent commit. Retry the whole transaction.

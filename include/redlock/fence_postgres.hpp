@@ -29,9 +29,9 @@ inline constexpr std::string_view postgres_fence_table =
     "END; END $$";
 
 /// PostgreSQL statement that checks and records a token: $1 is the resource, $2 the token. Returns one row if
-/// the token is admitted and none if it is late. Run it first in the transaction that writes: it locks the
-/// resource's row until commit, which makes check and write atomic. Most clients cut a name at its first NUL,
-/// so always pass a digest of such a name. None of these errors admits the token:
+/// the token is admitted and none if it is late. Run it first in each transaction that reads or writes: it
+/// locks the resource's row until commit, which makes check and write atomic. Most clients cut a name at its
+/// first NUL, so always pass a digest of such a name. None of these errors admits the token:
 /// - 40001: a concurrent commit, at REPEATABLE READ or SERIALIZABLE. Retry the whole transaction.
 /// - 40P01: transactions fenced several resources in different orders. Retry likewise.
 /// - 23514: the token is 0 or above fencing_token_max.

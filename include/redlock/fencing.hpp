@@ -6,6 +6,9 @@
 // seen. The check and the write must be one atomic step, and the remembered token must be durable. This check
 // is called a *fence*, and a token that it refuses is *late*, or *stale*.
 //
+// If you read before you write, pass the fence before the read too. Otherwise a late holder can still write
+// between your read and your write, and you would overwrite its update.
+//
 // For readers, a resource also remembers the largest token that wrote. It refuses a read below that token,
 // and a write below the largest token that read or wrote.
 #pragma once

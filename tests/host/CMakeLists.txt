@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Adds the tests of shared libraries and signals to redlock_unsanitized_tests. The plugin needs its own copy of the library.
+# Adds the tests of shared libraries and signals to redlock_unsanitized_tests.
+# The plugin needs its own copy of the library.
 add_library(redlock_test_plugin MODULE plugin.cpp)
 if(BUILD_SHARED_LIBS)
   redlock_use(redlock_test_plugin)
