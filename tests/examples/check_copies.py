@@ -142,12 +142,12 @@ class Fleet:
     def pieces(self):
         return sorted(piece for copy in self.copies for piece in copy.pieces())
 
-    def next_holder(self, token, after):
-        """Waits for the first piece with another fencing token than this one. No copy may exit meanwhile."""
+    def next_holder(self, token):
+        """Waits for the first piece with a larger fencing token than this one. No copy may exit meanwhile."""
         def first_piece():
             for copy in self.running:
                 copy.expect_alive()
-            return next((piece for piece in self.pieces() if piece.begin > after and piece.token != token), None)
+            return next((piece for piece in self.pieces() if piece.token > token), None)
         return wait_for(first_piece, "no copy takes the lock")
 
     def judge(self):
@@ -172,7 +172,7 @@ def deploy(fleet, held):
     fleet.add()
     fleet.server.wait_for_standby()
     fleet.remove(held.copy)
-    taken = fleet.next_holder(held.token, held.begin)
+    taken = fleet.next_holder(held.token)
     gap = taken.begin - held.copy.pieces()[-1].end
     expect(gap < 2, f"the hand-over took {gap:.1f} s")
     fleet.add()
@@ -182,7 +182,7 @@ def deploy(fleet, held):
 def pause_holder(fleet, held):
     """Pauses the holder until the standby works."""
     held.copy.ask_to("pause")
-    taken = fleet.next_holder(held.token, held.begin)
+    taken = fleet.next_holder(held.token)
     expect(state_of(held.copy.pid) == "T" and taken.copy is not held.copy, "the lock has changed without a pause")
     held.copy.send_signal(signal.SIGCONT)
     return taken
@@ -197,7 +197,7 @@ def pause_server(fleet, held):
     expect(last.begin > paused + 1, "the holder gives up its work long before its lock ends")
     expect(last.end < paused + TTL, "the holder works after its lock has ended")
     fleet.server.send_signal(signal.SIGCONT)
-    return fleet.next_holder(held.token, held.begin)
+    return fleet.next_holder(held.token)
 
 
 def crash_server(fleet, held):
@@ -206,7 +206,7 @@ def crash_server(fleet, held):
     fleet.server.wait()
     crashed = time.monotonic()
     fleet.server = Server("server")
-    taken = fleet.next_holder(held.token, held.begin)
+    taken = fleet.next_holder(held.token)
     expect(taken.begin > crashed + fleet.quarantine, "a copy has taken the lock during the quarantine")
     return taken
 
@@ -215,7 +215,7 @@ def live_through(faults, program, quarantine):
     fleet = Fleet(program, quarantine)
     fleet.add()
     fleet.add()
-    held = fleet.next_holder(token=0, after=0)
+    held = fleet.next_holder(token=0)
     for fault in faults:
         fleet.server.wait_for_standby()
         print(fault.__name__, flush=True)
