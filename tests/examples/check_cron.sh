@@ -21,7 +21,15 @@ start() {
     pids+=("$cron")
 }
 
+# start_family <name>: starts a job whose shell has a child, and sets `job` to that child's pid.
+start_family() {
+    start "$1" "sh -c 'echo \$\$ >\"$directory/$1.pid\"; exec sleep 100'; true"
+    await 'no job was run' grep -q . "$directory/$1.pid"
+    read -r job <"$directory/$1.pid"
+}
+
 start_servers node
+server=${pids[-1]}
 
 # A job that fails is reported, and run again.
 start failing 'exit 3'
@@ -43,10 +51,15 @@ while read -r name mask; do
 done <"$directory/masks"
 
 # A signal that comes more than a second after the first does not wait for the job, and ends the job too.
-start hanging "echo \$\$ >'$directory/running'; exec sleep 1000"
-await 'no job was run' grep -q . "$directory/running"
-read -r job <"$directory/running"
+start_family hanging
 first=$(microseconds)
 await 'a later signal did not end it' ends_on_sigint
 (($(microseconds) - first > 1000000)) || fail 'the first signal did not wait for the job'
 await 'the job outlives it' has_ended "$job"
+
+# A job ends before its lock does.
+start_family cut_off
+kill -STOP "$server"
+await 'the job outlives its lock' has_ended "$job"
+kill -TERM "$cron"
+kill -CONT "$server"
