@@ -71,24 +71,33 @@ const std::vector<Command>& commands() {
     return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
 }
 
-[[nodiscard]] bool is_yes_with(std::size_t values, const redisReply& reply) {
-    return is_numbers(reply) && reply.elements == values + 1 && reply.element[0]->integer == 1;
+/// Returns true if the elements from `first` on are a 1 and that many numbers.
+[[nodiscard]] bool is_yes_with(std::size_t values, const redisReply& reply, std::size_t first = 0) {
+    return is_numbers(reply, first) && reply.elements == first + 1 + values &&
+           reply.element[first]->integer == 1;
+}
+
+[[nodiscard]] bool is_text(const redisReply& reply) {
+    return reply.type == REDIS_REPLY_STATUS || reply.type == REDIS_REPLY_STRING;
 }
 
 /// Returns true if the reply is a documented yes. It inspects the raw reply, independently of the library.
 [[nodiscard]] bool is_documented_yes(Kind kind, const redisReply& reply) {
-    const bool is_text = reply.type == REDIS_REPLY_STATUS || reply.type == REDIS_REPLY_STRING;
     const bool is_one = reply.type == REDIS_REPLY_INTEGER && reply.integer == 1;
     switch (kind) {
         case Kind::acquire:
         case Kind::adopt:
         case Kind::will:
-            if (is_text) return hiredis::text_of(reply) == "OK" || is_digits(reply);
+            if (is_text(reply)) return hiredis::text_of(reply) == "OK" || is_digits(reply);
             return is_numbers(reply) && reply.element[0]->integer == 1;
         case Kind::peek: return reply.type == REDIS_REPLY_ARRAY && reply.elements % 3 == 0;
         case Kind::extend: return is_one || is_yes_with(1, reply);
-        case Kind::enlist: return is_one || is_yes_with(3, reply);
-        case Kind::release: return is_one || (reply.type == REDIS_REPLY_INTEGER && reply.integer == 2);
+        case Kind::enlist:  // the owners may come first
+            return is_one || is_yes_with(3, reply) ||
+                   (is_yes_with(3, reply, 1) && is_text(*reply.element[0]));
+        case Kind::release:  // five numbers for each waiter that it has notified
+            return is_one ||
+                   (reply.elements > 1 && reply.elements % 5 == 1 && is_yes_with(reply.elements - 1, reply));
         default: return is_one;
     }
 }
