@@ -14,7 +14,8 @@
 #   --out DIR                   where compare.md, compare.json, compare.svg and the servers' data go; it must be
 #                               on a disk (default: build/compare)
 #
-# redis-plus-plus is measured if CMake finds version 1.3.15 (CMAKE_PREFIX_PATH). new-names needs the git history.
+# The clients from npm are measured if Node.js 26 and npm are in PATH, and redis-plus-plus if CMake finds version 1.3.15
+# (CMAKE_PREFIX_PATH). new-names needs the git history.
 # The exit status is 1 if an installed way could not be measured, or two processes held a lock at once. A missed
 # target does not change it.
 set -euo pipefail
@@ -45,7 +46,7 @@ mkdir -p -- "$out/packages"
 out=$(realpath -- "$out")
 if command -v npm >/dev/null && [[ $setup == yes ]]; then
     cp -- bench/compare/package{,-lock}.json "$out/packages"
-    (cd -- "$out/packages" && npm ci --ignore-scripts --no-audit --no-fund) >"$out/npm.log" 2>&1 ||
+    (cd -- "$out/packages" && npm ci --engine-strict --ignore-scripts --no-audit --no-fund) >"$out/npm.log" 2>&1 ||
         printf 'cannot install the Node.js packages; see %s\n' "$out/npm.log" >&2
 fi
 targets=()
