@@ -27,6 +27,8 @@ cache=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/platforms
 prefix=$cache/$platform # its compilers, hiredis and GoogleTest
 folder=build/platforms/$platform
 optimization=-O1
+c_standard=99
+cxx_standard=20
 
 skip() {
     printf 'skipped: %s: %s\n' "$platform" "$*"
@@ -126,14 +128,15 @@ build_for_platform() {
     cmake_for_platform . "$folder" -DCMAKE_BUILD_TYPE=Debug "-DCMAKE_CXX_FLAGS_DEBUG=$optimization -D_GLIBCXX_ASSERTIONS" \
         "-DCMAKE_FIND_ROOT_PATH=$prefix" -DCMAKE_FIND_ROOT_PATH_MODE_{INCLUDE,LIBRARY,PACKAGE}=ONLY \
         -DCMAKE_FIND_ROOT_PATH_MODE_PROGRAM=NEVER -DCMAKE_PREFIX_PATH=/ -DPKG_CONFIG_EXECUTABLE=false \
-        -DREDLOCK_{ASSERTIONS,BUILD_C,BUILD_COMPILED,SHORT_SET,UNITY,WERROR}=ON -DREDLOCK_BUILD_BENCH=OFF
+        -DREDLOCK_{ASSERTIONS,BUILD_C,BUILD_COMPILED,SHORT_SET,UNITY,WERROR}=ON -DREDLOCK_BUILD_BENCH=OFF \
+        "-DCMAKE_CXX_STANDARD=$cxx_standard"
     cmake --build "$folder" -j "$(compilers_that_fit)" --target redlock_c redlock_c_static "$@" -- -k 0
     link_c_program
 }
 
 # The C compiler links the frozen C program with the shared library, and with the archive as pkg-config says.
 link_c_program() {
-    local compile=("$prefix/bin/cc" -std=c99 -pedantic -Werror -Iinclude tests/compat/release_0_7_c.c) private
+    local compile=("$prefix/bin/cc" "-std=c$c_standard" -pedantic -Werror -Iinclude tests/compat/release_0_7_c.c) private
     read -r -a private < <(sed -n 's/^Libs.private: //p' "$folder/redlock-c.pc")
     "${compile[@]}" "-L$folder" -lredlock-c -o "$folder/c_shared"
     "${compile[@]}" "$folder/libredlock-c.a" "-L$prefix/lib" "${private[@]}" -o "$folder/c_static"
@@ -157,8 +160,9 @@ link_optional_headers() {
         echo "#include <redlock/$name.hpp>" >"$folder/$name.cpp"
         objects+=("$folder/$name.o")
     done
-    printf '%s\n' "${names[@]}" | xargs -P "$jobs" -I '{}' "$prefix/bin/c++" -std=c++20 -O0 -W{all,extra,conversion,shadow,error} \
-        -Iinclude -isystem "$prefix/include" -idirafter "$conda/include" -c "$folder/{}.cpp" -o "$folder/{}.o"
+    printf '%s\n' "${names[@]}" | xargs -P "$jobs" -I '{}' "$prefix/bin/c++" "-std=c++$cxx_standard" -O0 \
+        -W{all,extra,conversion,shadow,error} -Iinclude -isystem "$prefix/include" -idirafter "$conda/include" \
+        -c "$folder/{}.cpp" -o "$folder/{}.o"
     echo 'int main() {}' >"$folder/main.cpp"
     "$prefix/bin/c++" -pthread "$folder/main.cpp" "${objects[@]}" "$prefix/lib/libhiredis.a" -o "$folder/optional_headers"
 }
@@ -191,6 +195,7 @@ libcxx)
     check_old_libcxx
     ;;
 newest-gcc)
+    c_standard=23 cxx_standard=23
     run_suites unit sim integration async testing
     link_optional_headers
     ;;
