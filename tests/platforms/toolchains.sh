@@ -51,6 +51,7 @@ zig() {
     command_file "$prefix/bin/ar" "$conda/bin/zig" ar
     command_file "$prefix/bin/ranlib" "$conda/bin/zig" ranlib
     system=("-DCMAKE_SYSTEM_NAME=$2" "-DCMAKE_AR=$prefix/bin/ar" "-DCMAKE_RANLIB=$prefix/bin/ranlib")
+    system+=(-DCMAKE_LINK_DEPENDS_USE_LINKER=OFF) # zig refuses the --dependency-file that CMake 4.4 passes to lld
 }
 
 toolchain_musl() {
