@@ -21,7 +21,7 @@ fi
 
 # compile <source> <object>: does nothing if the compiler, its flags and the preprocessed source are as before.
 compile() {
-    local command=("${compiler[@]}" -std=c++20 -O2 -DNDEBUG -DREDLOCK_COMPILED -Itests) key
+    local command=("${compiler[@]}" -std=c++23 -O2 -DNDEBUG -DREDLOCK_COMPILED -Itests) key
     key=$({ echo "${command[*]}" && "${compiler[@]}" --version && "${command[@]}" -I"$root/include" -E -P "$1"; } | sha256sum)
     if [[ -f $2 && -f $2.key && $(<"$2.key") == "$key" ]]; then return; fi
     echo "compiling $2" >&2

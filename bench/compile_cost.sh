@@ -77,7 +77,7 @@ _, status, usage = os.wait4(os.posix_spawnp(sys.argv[6], sys.argv[6:], os.enviro
 if status: sys.exit(1)
 print(*sys.argv[1:6], usage.ru_utime, usage.ru_maxrss, sep="\t")' \
         "$1" "$3" "$4" "$5" "$6" \
-        "$3" -std=c++20 "$4" ${flags[@]+"${flags[@]}"} ${defines[@]+"${defines[@]}"} "-I$2" \
+        "$3" -std=c++23 "$4" ${flags[@]+"${flags[@]}"} ${defines[@]+"${defines[@]}"} "-I$2" \
         -c "bench/compile_cost/$6.cpp" -o "$scratch/out.o" >>"$scratch/results.tsv" ||
         fail "$6.cpp does not compile with $3 $4, $5, headers in $2"
 }
@@ -106,7 +106,7 @@ check_no_hiredis() {
     local compiler program seen
     for compiler in "${compilers[@]}"; do
         for program in "${programs[@]}"; do
-            seen=$("$compiler" -std=c++20 ${flags[@]+"${flags[@]}"} -DREDLOCK_COMPILED -Iinclude -M \
+            seen=$("$compiler" -std=c++23 ${flags[@]+"${flags[@]}"} -DREDLOCK_COMPILED -Iinclude -M \
                 "bench/compile_cost/$program.cpp") ||
                 fail "$compiler cannot list the headers of $program.cpp"
             seen=$(tr ' ' '\n' <<<"$seen" | grep -m 1 'hiredis/[^/]*\.h$') || continue

@@ -48,7 +48,7 @@ quietly cmake -S app -B build "-DCMAKE_PREFIX_PATH=$scratch/prefix" "-DCMAKE_BUI
 timed first cmake --build build --target with_compiled
 for ((run = 1; run <= runs; ++run)); do
     echo "// edit $run" >>app/production.cpp
-    timed baseline "${CXX:-c++}" -std=c++20 -O2 -c redlock/bench/compile_cost/baseline.cpp
+    timed baseline "${CXX:-c++}" -std=c++23 -O2 -c redlock/bench/compile_cost/baseline.cpp
     timed compiled cmake --build build --target with_compiled
     timed headers cmake --build build --target with_redlock
 done

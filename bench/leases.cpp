@@ -183,10 +183,8 @@ void add(const char* name, void (*run)(benchmark::State&), int in_full_run) {
 }  // namespace
 
 void register_leases() {
-    add(
-        "leases/batch/unix", [](benchmark::State& state) { batch(state, Path::unix_socket); }, 3);
-    add(
-        "leases/batch/delayed", [](benchmark::State& state) { batch(state, Path::delayed); }, 3);
+    add("leases/batch/unix", [](benchmark::State& state) { batch(state, Path::unix_socket); }, 3);
+    add("leases/batch/delayed", [](benchmark::State& state) { batch(state, Path::delayed); }, 3);
     add("leases/lost", lost, 3);
 }
 

@@ -64,9 +64,7 @@ void measure_uncontended(benchmark::State& state, Path path) {
 double reads_per_s(std::size_t threads, Path path) {
     Redlock locks = connect(path);
     const Resources resource = shared(Environment::fresh_resource());
-    return race(
-               threads, [&] { return wait_for(locks, resource); }, [](Lock& lock) { lock.unlock(); })
-        .per_s;
+    return race(threads, [&] { return wait_for(locks, resource); }, [](Lock& lock) { lock.unlock(); }).per_s;
 }
 
 void measure_threads(benchmark::State& state, Path path) {

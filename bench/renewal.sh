@@ -120,7 +120,7 @@ slow() {
     read -r -a compiler <<<"${CXX:-$(command -v clang++ || echo c++)}"
     for version in "${slow_versions[@]}"; do
         build "$version" slow
-        "${compiler[@]}" -std=c++20 -shared -fPIC tests/support/disk_shim.cpp -o "$out/$version/disk_shim.so" ||
+        "${compiler[@]}" -std=c++23 -shared -fPIC tests/support/disk_shim.cpp -o "$out/$version/disk_shim.so" ||
             give_up "the build of the disk shim failed"
     done
     printf 'Locks lost on slow nodes:\n\n'

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The library as a C++20 module: `import redlock;` replaces the headers. It omits the macros, TLS, Asio,
 // metrics, formatters, wills, signals and production.hpp, whose headers you can include alongside it. It is
-// compiled with REDLOCK_COMPILED and linked with redlock.cpp, so importers compile no library code. With clang++
-// before 17, a program that uses co_await must include <coroutine> itself.
+// compiled with REDLOCK_COMPILED and linked with redlock.cpp, so importers compile no library code. With
+// clang++ before 17, a program that uses co_await must include <coroutine> itself.
 module;
 
 #include <redlock/async.hpp>
@@ -75,8 +75,12 @@ using redlock::Severity;
 
 // fencing
 using redlock::fence_prologue;
+using redlock::fence_side_key;
 using redlock::fenced_command;
 using redlock::fenced_eval;
+using redlock::fenced_read_command;
+using redlock::fenced_read_eval;
+using redlock::fenced_read_script;
 using redlock::fenced_script;
 using redlock::FenceGuard;
 using redlock::fencing_token_max;
@@ -88,10 +92,6 @@ using redlock::mysql_idle_limit;
 using redlock::mysql_idle_limit_reset;
 using redlock::postgres_fence;
 using redlock::postgres_fence_table;
-using redlock::fence_side_key;
-using redlock::fenced_read_command;
-using redlock::fenced_read_eval;
-using redlock::fenced_read_script;
 using redlock::postgres_read_begin;
 using redlock::postgres_read_check;
 using redlock::postgres_read_setup;
@@ -107,11 +107,11 @@ using redlock::AcquiredEvent;
 using redlock::AttemptEvent;
 using redlock::ClockJumpedEvent;
 using redlock::ClockOffsetEvent;
+using redlock::combine_observers;
 using redlock::Event;
 using redlock::ExtendedEvent;
 using redlock::LateVoteEvent;
 using redlock::Level;
-using redlock::combine_observers;
 using redlock::log_to;
 using redlock::LostEvent;
 using redlock::MissedEvent;
@@ -120,17 +120,17 @@ using redlock::NodeEvent;
 using redlock::NodeHealthEvent;
 using redlock::NotAcquiredEvent;
 using redlock::NotCoveredEvent;
-using redlock::PatienceGrownEvent;
 using redlock::NotifiedEvent;
 using redlock::Observer;
 using redlock::OtherListEvent;
-using redlock::UnsafeNodeEvent;
+using redlock::PatienceGrownEvent;
 using redlock::QuarantinedEvent;
 using redlock::ReleasedEvent;
 using redlock::RenewalLateEvent;
 using redlock::ResourceEvent;
 using redlock::SharedEvent;
 using redlock::StatusEvent;
+using redlock::UnsafeNodeEvent;
 using redlock::WaitingEvent;
 using redlock::WillEvent;
 

@@ -31,7 +31,7 @@ version=$("${compiler[@]}" --version 2>/dev/null) || {
 split cxxflags "${CXXFLAGS:-}"
 split ldflags "${LDFLAGS:-}"
 # shellcheck disable=SC2154  # split() sets it
-compiler+=(-std=c++20 -pthread -pipe -DNDEBUG "${cxxflags[@]}")
+compiler+=(-std=c++23 -pthread -pipe -DNDEBUG "${cxxflags[@]}")
 includes=(-Iinclude)
 # shellcheck disable=SC2154  # split() sets it
 libraries=("${ldflags[@]}")

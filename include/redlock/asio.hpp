@@ -322,7 +322,7 @@ class BasicRedlock {
           locks_{std::make_shared<detail::Blocking>(nodes, options)},
           pump_{std::make_shared<detail::Pump>(executor, locks_)} {}
     template <class Context>
-    requires std::convertible_to<Context&, net::execution_context&>
+        requires std::convertible_to<Context&, net::execution_context&>
     explicit BasicRedlock(Context& context, const Endpoints& nodes,
                           const Options& options = Options::defaults())
         : BasicRedlock{Executor{context.get_executor()}, nodes, options} {}
@@ -330,7 +330,8 @@ class BasicRedlock {
     /// Converts the executor type, for use_awaitable.as_default_on(Redlock{...}).
     template <class Other>
     // NOLINTNEXTLINE(google-explicit-constructor)
-    requires std::convertible_to<Other, Executor> BasicRedlock(BasicRedlock<Other>&& other)
+        requires std::convertible_to<Other, Executor>
+    BasicRedlock(BasicRedlock<Other>&& other)
         : executor_{other.executor_},
           locks_{std::exchange(other.locks_, nullptr)},
           pump_{std::exchange(other.pump_, nullptr)} {}
@@ -353,23 +354,23 @@ class BasicRedlock {
 
     /// Like the calls of redlock::Redlock, completing an Asio token with `void(Result<Lock>)`.
     template <class Token = DefaultToken>
-    requires has_token<Token>
+        requires has_token<Token>
     auto async_try_lock(const Resources& resources, std::chrono::milliseconds ttl,
                         Token&& token = DefaultToken{}) {
         return start<Token>(locks_->async_try_lock(resources, ttl), token);
     }
     template <class Token = DefaultToken>
-    requires has_token<Token>
+        requires has_token<Token>
     auto async_lock(const Resources& resources, const LockOptions& how = {}, Token&& token = DefaultToken{}) {
         return start<Token>(locks_->async_lock(resources, how), token);
     }
     template <class Token = DefaultToken>
-    requires has_token<Token>
+        requires has_token<Token>
     auto async_adopt(const Handoff& handoff, const LockOptions& how, Token&& token = DefaultToken{}) {
         return start<Token>(locks_->async_adopt(handoff, how), token);
     }
     template <class Token = DefaultToken>
-    requires has_token<Token>
+        requires has_token<Token>
     auto async_adopt(const Resources& resources, const redlock::Token& lock_token, const LockOptions& how,
                      Token&& token = DefaultToken{}) {
         return start<Token>(locks_->async_adopt(resources, lock_token, how), token);
@@ -377,17 +378,17 @@ class BasicRedlock {
 
     /// Extend, share or release a Lock. Fail with errc::invalid_argument if it came from another Redlock.
     template <class Token = DefaultToken>
-    requires has_token<Token>
+        requires has_token<Token>
     auto async_extend(Lock& lock, std::chrono::milliseconds ttl, Token&& token = DefaultToken{}) {
         return start<Token>(ours(lock, lock.async_extend(ttl)), token);
     }
     template <class Token = DefaultToken>
-    requires has_token<Token>
+        requires has_token<Token>
     auto async_share(Lock& lock, Token&& token = DefaultToken{}) {
         return start<Token>(ours(lock, lock.async_share()), token);
     }
     template <class Token = DefaultToken>
-    requires has_token<Token>
+        requires has_token<Token>
     auto async_unlock(Lock& lock, Token&& token = DefaultToken{}) {
         return start<Token>(ours(lock, lock.async_unlock()), token);
     }

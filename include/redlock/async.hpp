@@ -74,9 +74,15 @@ class [[nodiscard]] Async {
         [[nodiscard, gnu::noinline]] bool await_suspend(std::coroutine_handle<> coroutine) {
             return call_->start(detail::resuming(coroutine));
         }
-        T await_resume() requires(!detail::holds_lock<T>) { return detail::take_from<T>(*call_); }
+        T await_resume()
+            requires(!detail::holds_lock<T>)
+        {
+            return detail::take_from<T>(*call_);
+        }
         /// Returns the lock. If you discard it, it is released at once.
-        [[nodiscard]] T await_resume() requires(detail::holds_lock<T>) {
+        [[nodiscard]] T await_resume()
+            requires(detail::holds_lock<T>)
+        {
             return detail::take_from<T>(*call_);
         }
 

@@ -13,8 +13,7 @@ namespace fmt {
 
 /// Formats a Failure as its message, and an errc as its name. Takes the specifiers of a string.
 template <class T, class Char, class Enable>
-requires redlock::detail::FormattedAsText<T, Char> && redlock::detail::LacksFormatAs<T>
-struct formatter<T, Char, Enable> : redlock::detail::TextFormatter<fmt::formatter<fmt::string_view>> {
-};
+    requires redlock::detail::FormattedAsText<T, Char> && redlock::detail::LacksFormatAs<T>
+struct formatter<T, Char, Enable> : redlock::detail::TextFormatter<fmt::formatter<fmt::string_view>> {};
 
 }  // namespace fmt

@@ -39,7 +39,7 @@ class SettingEntries {
 
     SettingEntries(std::initializer_list<Entry> entries) : list_{entries} {}
     template <class Range>
-    requires requires(const Range& range) { Entry{std::begin(range)->first, std::begin(range)->second}; }
+        requires requires(const Range& range) { Entry{std::begin(range)->first, std::begin(range)->second}; }
     SettingEntries(const Range& pairs) {  // NOLINT(google-explicit-constructor)
         for (const auto& pair : pairs) list_.emplace_back(pair.first, pair.second);
     }

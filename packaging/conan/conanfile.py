@@ -54,7 +54,7 @@ class RedlockConan(ConanFile):
         self.info.clear()
 
     def validate(self):
-        check_min_cppstd(self, 20)
+        check_min_cppstd(self, 23)
         if str(self.settings.os) not in ("Linux", "Macos", "FreeBSD"):
             raise ConanInvalidConfiguration(f"{self.ref} supports only Linux, macOS and FreeBSD")
         compiler = self.settings.compiler

@@ -561,7 +561,9 @@ TEST(AsyncEnd, a_task_may_destroy_the_redlock_that_it_owns) {
         for (int i = 0; i < 3; ++i) spawn(wait());
         const auto other = co_await locks.async_try_lock("other", 60s);
         EXPECT_EQ(cancelled, 0);
-        { const Redlock ending = std::move(locks); }
+        {
+            const Redlock ending = std::move(locks);
+        }
         EXPECT_EQ(cancelled, 3) << "the waiters must resume before the destructor returns";
     };
     sync_wait(program());

@@ -12,7 +12,7 @@ from edits import HERE, Wrong, edited_files
 
 ROOT = HERE.parent.parent
 # Users have no assertions, so the core must not need them.
-FLAGS = ["-std=c++20", "-O1", "-w", "-D_GLIBCXX_ASSERTIONS", "-pthread"]
+FLAGS = ["-std=c++23", "-O1", "-w", "-D_GLIBCXX_ASSERTIONS", "-pthread"]
 CPU_TIME_S = 20
 
 

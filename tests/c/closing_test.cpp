@@ -67,8 +67,8 @@ std::atomic<cxx11::Client*> signalled_client{nullptr};
 // ThreadSanitizer reports a handler that allocates memory or changes errno.
 TEST_F(CClosing, a_signal_handler_may_shut_down_on_the_waiting_thread) {
     signalled_client = &locks;
-    struct sigaction action {};
-    struct sigaction before {};
+    struct sigaction action{};
+    struct sigaction before{};
     action.sa_handler = [](int /*number*/) { signalled_client.load()->shutdown(); };
     action.sa_flags = SA_RESTART;
     ASSERT_EQ(::sigaction(SIGUSR1, &action, &before), 0);
@@ -127,7 +127,9 @@ TEST_F(CClosing, closing_waits_for_a_running_log_function) {
     EXPECT_THAT(own.acquire("a", 60s), Is(REDLOCK_UNREACHABLE, ""));
     ASSERT_TRUE(eventually(patience, [&] { return slow.inside == 1; }));
     auto closed = std::async(std::launch::async, [&] {
-        { const cxx11::Client closing = std::move(own); }
+        {
+            const cxx11::Client closing = std::move(own);
+        }
         return slow.inside.load();
     });
     // The C++ library alone gives up on a log after 100 ms.
@@ -139,7 +141,9 @@ TEST_F(CClosing, closing_waits_for_a_running_log_function) {
 
 TEST_F(CClosing, the_log_function_gets_the_last_sum_and_nothing_afterwards) {
     auto outliving = locks.acquire("a", 300ms, 0ms, REDLOCK_RENEW);
-    { const cxx11::Client closing = std::move(locks); }
+    {
+        const cxx11::Client closing = std::move(locks);
+    }
     const auto at_close = lines.with("");
     server.kill();
     ASSERT_TRUE(eventually(patience, [&] { return !outliving; }));

@@ -78,9 +78,8 @@ struct WithClients : ::testing::Test {
 
     // Returns once a call waits in the server's queue for `name`.
     [[nodiscard]] bool has_waiter(const std::string& name) {
-        return eventually(patience, [&] {
-            return server.query({"ZCARD", "{" + name + "}:redlock-queue"}).number() > 0;
-        });
+        return eventually(
+            patience, [&] { return server.query({"ZCARD", "{" + name + "}:redlock-queue"}).number() > 0; });
     }
 
     RedisServer server{{.tcp = true}};

@@ -89,7 +89,9 @@ TEST_F(CLocks, only_a_renewed_lock_outlasts_its_ttl_even_after_its_client_is_clo
     auto renewed = locks.acquire("renewed", 1500ms, 0ms, REDLOCK_RENEW);
     auto plain = locks.acquire("plain", 2s);
     ASSERT_THAT(plain, is_ok());
-    { const cxx11::Client closing = std::move(locks); }
+    {
+        const cxx11::Client closing = std::move(locks);
+    }
     ASSERT_TRUE(eventually(patience, [&] { return !server.get("plain"); }));
     EXPECT_FALSE(plain);
     EXPECT_THAT(plain, Is(REDLOCK_LOST, "has expired"));

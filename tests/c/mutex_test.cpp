@@ -86,7 +86,9 @@ TEST_F(CMutex, a_shutdown_fails_a_try_but_lets_std_lock_end) {
         ASSERT_TRUE(other.try_lock());
         other.unlock();
     }
-    { const std::scoped_lock both{one, other}; }
+    {
+        const std::scoped_lock both{one, other};
+    }
     EXPECT_FALSE(one.try_lock());
 }
 

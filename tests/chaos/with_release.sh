@@ -20,6 +20,6 @@ mkdir -p "$scratch"
 git -C "$tests/.." archive "$commit" include | tar -xC "$scratch"
 # One translation unit, so that the library is compiled once.
 printf '#include "chaos/%s.cpp"\n' client section settings shared_state released_main >"$scratch/client.cpp"
-"${compiler[@]}" -std=c++20 -I"$scratch/include" -I"$tests" -c "$scratch/client.cpp" -o "$scratch/client.o"
+"${compiler[@]}" -std=c++23 -I"$scratch/include" -I"$tests" -c "$scratch/client.cpp" -o "$scratch/client.o"
 "${compiler[@]}" "$scratch/client.o" -lhiredis -pthread -o "$scratch/client"
 exec "$@" --released "$scratch/client"

@@ -29,7 +29,7 @@ def build(commit, scratch, *compiler):
     headers = subprocess.check_output([*GIT, "archive", commit, "include"])
     subprocess.run(["tar", "-xC", scratch], input=headers, check=True)
     client = f"{scratch}/client"
-    subprocess.check_call([*compiler, "-std=c++20", f"-I{scratch}/include", "-c", HERE / "client.cpp",
+    subprocess.check_call([*compiler, "-std=c++23", f"-I{scratch}/include", "-c", HERE / "client.cpp",
                            "-o", f"{client}.o"])
     subprocess.check_call([*compiler, f"{client}.o", "-lhiredis", "-pthread", "-o", client])
 

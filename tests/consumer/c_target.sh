@@ -87,7 +87,7 @@ refused)
     language=C project 'find_package(redlock COMPONENTS c)'
     CXX=/no/compiler try_configure || fail "$output"
 
-    no_cxx20='list(REMOVE_ITEM CMAKE_CXX_COMPILE_FEATURES cxx_std_20)'
+    no_cxx20='list(REMOVE_ITEM CMAKE_CXX_COMPILE_FEATURES cxx_std_23)'
     language='C CXX'
     project "$no_cxx20" 'find_package(redlock REQUIRED)' 'add_executable(app main.c)'
     configure
@@ -211,7 +211,7 @@ program)
         "add_executable("{compiled,redlock}" \"$here/c_target/beside.cpp\")" \
         'target_link_libraries('{loop,app,compiled,redlock}' PRIVATE redlock::c)' \
         'target_link_libraries(compiled PRIVATE redlock::compiled)' 'target_link_libraries(redlock PRIVATE redlock::redlock)' \
-        'target_compile_options('{compiled,redlock}' PRIVATE -std=c++20 -fexceptions)'
+        'target_compile_options('{compiled,redlock}' PRIVATE -std=c++23 -fexceptions)'
     printf '%s\n' '#include <redlock/cxx11.hpp>' 'int main() { const char* text = u8""; return *text + (__cplusplus > 201103); }' \
         >"$scratch/user/text.cpp"
     build_and_run

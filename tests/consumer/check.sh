@@ -76,7 +76,7 @@ expect_no_compiled() {
 # hiredis_headers <source> [flag...]: lists the hiredis headers (*.h, unlike ours) that the source includes.
 hiredis_headers() {
     local headers
-    headers=$("$CXX" -std=c++20 "-I$source_dir/include" "${@:2}" -M "$1") || fail "$1 does not compile"
+    headers=$("$CXX" -std=c++23 "-I$source_dir/include" "${@:2}" -M "$1") || fail "$1 does not compile"
     tr ' ' '\n' <<<"$headers" | grep 'hiredis/[^/]*\.h$' || true
 }
 
@@ -96,7 +96,7 @@ is_usable() {
 # prints <text> <file in printing/> [compiler argument...]: builds the program, which must print this text.
 prints() {
     local output
-    "$CXX" -std=c++20 "${strict[@]}" "-I$source_dir/include" "$here/printing/$2" "${@:3}" -o "$scratch/printing"
+    "$CXX" -std=c++23 "${strict[@]}" "-I$source_dir/include" "$here/printing/$2" "${@:3}" -o "$scratch/printing"
     output=$("$scratch/printing")
     [[ $output == "$1" ]] || fail "${*:2} prints: $output"
 }
@@ -221,7 +221,7 @@ doors)
     for name in face plugin; do
         [[ $(library_in $name) -eq 0 ]] || fail "$name.cpp contains the library"
     done
-    headers=$("$CXX" -std=c++20 "-I$source_dir/include" -M "$here/doors/face.cpp")
+    headers=$("$CXX" -std=c++23 "-I$source_dir/include" -M "$here/doors/face.cpp")
     if grep -E 'hiredis|/detail/(engine|lock|nodes)/' <<<"$headers"; then fail 'interface.hpp includes the library'; fi
     ;;
 tls)
@@ -235,7 +235,7 @@ tls)
         export PKG_CONFIG_PATH=$config${PKG_CONFIG_PATH:+:$PKG_CONFIG_PATH}
         eval "flags=($(pkg-config --cflags redlock-tls)) libraries=($(pkg-config --libs redlock-tls))"
         # Only the flags differ from the build above, so a syntax check is enough.
-        "$CXX" -std=c++20 "${strict[@]}" "${flags[@]}" -DREDLOCK_COMPILED -fsyntax-only "$here/project/tls.cpp"
+        "$CXX" -std=c++23 "${strict[@]}" "${flags[@]}" -DREDLOCK_COMPILED -fsyntax-only "$here/project/tls.cpp"
         [[ " ${libraries[*]} " == *' -lssl '* ]] || fail "no OpenSSL: ${libraries[*]}"
     fi
     ;;
@@ -350,11 +350,11 @@ module)
         exit
     fi
     cd -- "$scratch"
-    "$CXX" -std=c++20 -DREDLOCK_COMPILED "-I$source_dir/include" -x c++-module "$source_dir/src/redlock.cppm" \
+    "$CXX" -std=c++23 -DREDLOCK_COMPILED "-I$source_dir/include" -x c++-module "$source_dir/src/redlock.cppm" \
         --precompile -o redlock.pcm
-    "$CXX" -std=c++20 -c redlock.pcm -o module.o
-    "$CXX" -std=c++20 -fmodule-file=redlock=redlock.pcm -c "$here/module/main.cpp" -o main.o
-    "$CXX" -std=c++20 "-I$source_dir/include" -c "$source_dir/src/redlock.cpp" -o redlock.o
+    "$CXX" -std=c++23 -c redlock.pcm -o module.o
+    "$CXX" -std=c++23 -fmodule-file=redlock=redlock.pcm -c "$here/module/main.cpp" -o main.o
+    "$CXX" -std=c++23 "-I$source_dir/include" -c "$source_dir/src/redlock.cpp" -o redlock.o
     "$CXX" main.o module.o redlock.o -lhiredis -pthread -o consumer_module
     ./consumer_module
     ;;
@@ -381,11 +381,11 @@ by_hand)
     # Without CMake, a user defines the macro for the whole program and adds one source file.
     printf '#include <redlock/src.hpp>\n' >"$scratch/redlock.cpp"
     headers() {
-        "$CXX" -std=c++20 "-I$source_dir/include" "$@" -MM "$scratch/redlock.cpp" | grep -o '[^ ]*[.]hpp' | sort -u
+        "$CXX" -std=c++23 "-I$source_dir/include" "$@" -MM "$scratch/redlock.cpp" | grep -o '[^ ]*[.]hpp' | sort -u
     }
     diff <(headers) <(headers -DREDLOCK_COMPILED) || fail 'with REDLOCK_COMPILED src.hpp lacks the definitions above'
     for source in "$scratch/redlock.cpp" "$frozen"; do
-        "$CXX" -std=c++20 "${strict[@]}" -DREDLOCK_COMPILED "-I$source_dir/include" -c "$source" \
+        "$CXX" -std=c++23 "${strict[@]}" -DREDLOCK_COMPILED "-I$source_dir/include" -c "$source" \
             -o "$scratch/$(basename -- "$source").o"
     done
     "$CXX" "$scratch"/*.o -lhiredis -pthread -o "$scratch/consumer"
@@ -437,7 +437,7 @@ pkg_config)
     ;;
 misuse)
     # Each file must fail to compile for the reason in its "expected:" line, and must compile with -DRIGHT.
-    compile=("$CXX" -std=c++20 "${strict[@]}" -DREDLOCK_COMPILED -fsyntax-only "-I$source_dir/include")
+    compile=("$CXX" -std=c++23 "${strict[@]}" -DREDLOCK_COMPILED -fsyntax-only "-I$source_dir/include")
     for source in "$here"/misuse/*.cpp; do
         "${compile[@]}" -DRIGHT "$source" || fail "$source does not compile with -DRIGHT"
         if output=$("${compile[@]}" "$source" 2>&1); then fail "$source compiles"; fi
@@ -461,7 +461,7 @@ requirements)
     for header in "$source_dir"/include/redlock/*.hpp; do
         is_usable "$header" || continue
         [[ $header != */cxx11.hpp ]] || continue # it has neither requirement; see tests/c
-        for lack in '-std=c++20 -fno-exceptions:redlock needs exceptions' '-std=c++17:redlock needs C++20'; do
+        for lack in '-std=c++23 -fno-exceptions:redlock needs exceptions' '-std=c++17:redlock needs C++20'; do
             read -r -a flags <<<"${lack%%:*}"
             output=$("$CXX" "${flags[@]}" -Wfatal-errors -fsyntax-only "-I$source_dir/include" -x c++ "$header" 2>&1) &&
                 fail "$header compiles with ${lack%%:*}"

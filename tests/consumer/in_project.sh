@@ -110,7 +110,7 @@ flags)
     flags=('add_compile_options(-DOPTION)' 'add_compile_definitions(_GLIBCXX_DEBUG)' 'set(CMAKE_CXX_STANDARD 23)'
         'set(CMAKE_CXX_EXTENSIONS OFF)' 'string(APPEND CMAKE_CXX_FLAGS " -fsanitize=thread,undefined")'
         'string(APPEND CMAKE_CXX_FLAGS_DEBUG " -DFOR_DEBUG")' 'string(APPEND CMAKE_CXX_FLAGS_RELEASE " -DFOR_RELEASE")')
-    expected=(-DOPTION -D_GLIBCXX_DEBUG '-fsanitize=thread,undefined' '!-std=c++20' '!-std=gnu')
+    expected=(-DOPTION -D_GLIBCXX_DEBUG '-fsanitize=thread,undefined' '!-std=c++23' '!-std=gnu')
     # The flags come before redlock, or after it.
     for way in "$find_it" "$add_it" 'add_subdirectory(dependencies)'; do
         for lines in "$(printf '%s\n' "${flags[@]}" "$way")" "$(printf '%s\n' "$way" "${flags[@]}")"; do

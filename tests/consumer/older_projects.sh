@@ -49,7 +49,7 @@ cxx23='__cplusplus 202[1-3][0-9]+L'
 case $case_name in
 standard)
     for lines in 'string(APPEND CMAKE_CXX_FLAGS " -std=c++17 -fno-exceptions")' 'set(CMAKE_CXX_FLAGS_DEBUG -std=gnu++1y)' \
-        'add_compile_options(-std=c++20 -std=gnu++20 -fexceptions -std=c++0x -fno-exceptions)' 'add_definitions(-std=c++1z)' \
+        'add_compile_options(-std=c++23 -std=gnu++20 -fexceptions -std=c++0x -fno-exceptions)' 'add_definitions(-std=c++1z)' \
         'add_compile_options("$<$<COMPILE_LANGUAGE:CXX>:-ansi;-fno-exceptions>" $<$<CONFIG:Release>:-std=c++2b>)' \
         'set(CMAKE_CXX_STANDARD 98)' $'set(CMAKE_CXX_STANDARD 14)\nset(CMAKE_CXX_STANDARD_REQUIRED ON)' \
         $'add_library(old INTERFACE)\ntarget_compile_options(old INTERFACE -std=c++11)\nlink_libraries(old)'; do

@@ -6,7 +6,7 @@ set -euo pipefail
 
 here=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")" && pwd)
 source_dir=$(cd -- "$here/../.." && pwd)
-cxx=("${CXX:-g++}" -std=c++20 -O0 -Wall -Wextra -Wpedantic -Wconversion -Wshadow -Werror)
+cxx=("${CXX:-g++}" -std=c++23 -O0 -Wall -Wextra -Wpedantic -Wconversion -Wshadow -Werror)
 launcher=(${CMAKE_CXX_COMPILER_LAUNCHER:+"$CMAKE_CXX_COMPILER_LAUNCHER"})
 installed=(-isystem "$source_dir/include")
 

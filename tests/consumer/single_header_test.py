@@ -26,7 +26,7 @@ class Case(unittest.TestCase):
         return subprocess.run(command, capture_output=True, text=True)
 
     def preprocess(self, directory, headers, *flags):
-        command = [os.environ.get("CXX", "g++"), "-std=c++20", "-E", "-P", "-I", directory, *flags, "-x", "c++", "-"]
+        command = [os.environ.get("CXX", "g++"), "-std=c++23", "-E", "-P", "-I", directory, *flags, "-x", "c++", "-"]
         source = "".join(f"#include <{header}>\n" for header in headers)
         return subprocess.run(command, input=source, capture_output=True, text=True)
 

@@ -11,7 +11,7 @@ fail() {
     exit 1
 }
 
-flags=(-std=c++20 -fsyntax-only -DFORGED -DREDLOCK_COMPILED -isystem ../../include)
+flags=(-std=c++23 -fsyntax-only -DFORGED -DREDLOCK_COMPILED -isystem ../../include)
 if [[ $("$1" --version) == *clang* ]]; then flags+=(-ferror-limit=0); fi
 output=$("$1" "${flags[@]}" forgeries.cpp 2>&1) && fail 'it compiles'
 

@@ -41,7 +41,7 @@ namespace {
 }
 
 std::atomic<int> handled{0};
-struct sigaction replaced {};
+struct sigaction replaced{};
 
 TEST(SignalsAndFork, SIGTERM_ends_a_child_and_does_not_stop_the_parent) {
     in_own_process([] {
@@ -75,7 +75,7 @@ TEST(SignalsAndFork, a_child_gets_its_own_token_before_and_after_the_parent_is_s
 TEST(SignalsAndFork, a_later_handler_that_calls_ours_runs_once_in_a_child) {
     in_own_process([] {
         static_cast<void>(stop_on_signals());
-        struct sigaction later {};
+        struct sigaction later{};
         later.sa_flags = SA_SIGINFO;
         later.sa_sigaction = [](int signal, siginfo_t* info, void* context) {
             ++handled;

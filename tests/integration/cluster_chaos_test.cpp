@@ -62,9 +62,8 @@ class ClusterChaos : public testing::Test {
         // restored its key there (R12).
         for (RedisCluster& cluster : clusters) {
             RedisServer& master = cluster.master_of("t");
-            ASSERT_TRUE(eventually(patience, [&] {
-                return master.query({"EXISTS", "{t}held"}).number() == 1;
-            }));
+            ASSERT_TRUE(
+                eventually(patience, [&] { return master.query({"EXISTS", "{t}held"}).number() == 1; }));
         }
         const Workload::Client steady = load.start(connect());
         Workload::Client recent = load.start(connect());

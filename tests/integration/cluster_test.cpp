@@ -140,9 +140,8 @@ TEST(RealCluster, R43_a_new_client_sits_out_only_the_rest_of_the_quarantine) {
     EXPECT_THAT(first.try_lock("{t}a", 1s).error().message(),
                 testing::ContainsRegex("the tag is new.* a backup"));
     EXPECT_GT(first.check()->nodes[0].quarantine, 0ms);
-    EXPECT_TRUE(eventually(patience, [&] {
-        return got(Redlock{cluster.uri("t"), options}.try_lock("{t}a", 1s));
-    }));
+    EXPECT_TRUE(
+        eventually(patience, [&] { return got(Redlock{cluster.uri("t"), options}.try_lock("{t}a", 1s)); }));
 
     cluster.move_slot("t");
     EXPECT_TRUE(is_served_by(first, cluster, cluster.master_of("t")));

@@ -47,9 +47,8 @@ TEST(ConnectionBackoff, R22_an_answered_request_resets_the_backoff_only_for_its_
 }
 
 TEST(ConnectionBackoff, R22_an_answer_does_not_reset_the_backoff_if_the_node_keeps_hanging_up) {
-    const FakeNode node = scripted_node([](const Request& request) {
-        return Answer{agreeable_answer(request).bytes, says(request, "SET")};
-    });
+    const FakeNode node = scripted_node(
+        [](const Request& request) { return Answer{agreeable_answer(request).bytes, says(request, "SET")}; });
     DrivenTransport driven{{node.uri()}};
     driven.poll_for(1s, [&] { static_cast<void>(driven.send({"SET", "name", "token"})); });
     EXPECT_GT(driven.replies.size(), 1U);
@@ -155,9 +154,8 @@ TEST(ConnectionBackoff, R22_a_subscription_that_is_closed_right_away_is_retried_
 
 TEST(ConnectionBackoff, R22_poll_reconnects_by_itself_while_keep_trying_is_set) {
     std::atomic<bool> is_well{false};
-    const FakeNode node = scripted_node([&](const Request& request) {
-        return is_well ? agreeable_answer(request) : Answer{"", true};
-    });
+    const FakeNode node = scripted_node(
+        [&](const Request& request) { return is_well ? agreeable_answer(request) : Answer{"", true}; });
     DrivenTransport driven{{node.uri()}, tries_often()};
     ASSERT_EQ(driven.connect(), Sent::connecting);
     driven.poll_for(100ms);
@@ -227,9 +225,8 @@ TEST(ConnectionBackoff, R22_a_node_that_answers_TIME_and_hangs_up_is_not_tried_a
 // Until the release arrives, the next holder cannot restore its key on that node.
 TEST(ConnectionBackoff, R64_a_pending_release_reconnects_at_the_pace_of_the_watch) {
     std::atomic<bool> is_down{false};
-    const FakeNode node = scripted_node([&](const Request& request) {
-        return is_down ? Answer{{}, true} : agreeable_answer(request);
-    });
+    const FakeNode node = scripted_node(
+        [&](const Request& request) { return is_down ? Answer{{}, true} : agreeable_answer(request); });
     Options options = patient();
     options.reconnect_max = 1h;
     options.watch_interval = 20ms;

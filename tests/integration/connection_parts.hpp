@@ -54,8 +54,7 @@ class DrivenTransport final : private redlock::detail::TransportEvents {
         return true;
     }
     // Polls for that long, and calls `between` between the polls.
-    void poll_for(
-        std::chrono::nanoseconds time, const std::function<void()>& between = [] {}) {
+    void poll_for(std::chrono::nanoseconds time, const std::function<void()>& between = [] {}) {
         static_cast<void>(poll_until([&] { return between(), false; }, time));
     }
     [[nodiscard]] bool comes_up() {

@@ -311,7 +311,9 @@ TEST(Sentinel, R25_a_release_is_sent_at_once_though_the_sentinels_are_hung) {
     sentinel.say({.is_silent = true});
     const std::size_t before = master.count("EVAL");
     std::this_thread::sleep_for(2100ms);  // a connection that is idle for this long must be confirmed
-    { const Lock gone = *std::move(lock); }
+    {
+        const Lock gone = *std::move(lock);
+    }
     locks.reset();
     EXPECT_TRUE(eventually(patience, [&] { return master.count("EVAL") > before; }));
 }

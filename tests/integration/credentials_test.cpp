@@ -202,11 +202,8 @@ TEST(CredentialsTrouble, an_exception_is_reported_as_the_reason_for_that_node) {
     expect([] { return Credentials{"alice", ""}; }, "there is a user without a password");
     expect([] { return Credentials{"", std::string{"a\0b", 3}}; }, "the password contains a NUL byte");
     expect([] { return Credentials{std::string{"a\0b", 3}, "x"}; }, "the user contains a NUL byte");
-    expect(
-        [] {
-            return Credentials{"", std::string(16'385, 'x')};
-        },
-        "the password has more than 16384 bytes");
+    expect([] { return Credentials{"", std::string(16'385, 'x')}; },
+           "the password has more than 16384 bytes");
     expect([] { return Credentials{std::string(16'385, 'x'), "x"}; }, "the user has more than 16384 bytes");
 }
 

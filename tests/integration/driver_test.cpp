@@ -24,7 +24,7 @@ class Stall {
     Stall() {
         EXPECT_EQ(::pipe(pipe_.data()), 0);
         descriptor_ = pipe_[0];
-        struct sigaction action {};
+        struct sigaction action{};
         action.sa_handler = [](int) {
             ++stalled_;
             char byte = 0;
@@ -80,7 +80,7 @@ class Stall {
     static inline std::atomic<int> stalled_{0};
     static inline std::atomic<int> descriptor_{-1};
     std::array<int, 2> pipe_{-1, -1};
-    struct sigaction before_ {};
+    struct sigaction before_{};
 };
 
 /// Waits for a lock that another client holds, until it is released.

@@ -298,8 +298,7 @@ struct LongHeadStart : NearAndRival {
 
     /// Unlocks, calls `between` and locks again. Returns how many milliseconds that took.
     template <class Between = void (*)()>
-    [[nodiscard]] std::int64_t relock(
-        std::chrono::milliseconds wait, Between between = [] {}) {
+    [[nodiscard]] std::int64_t relock(std::chrono::milliseconds wait, Between between = [] {}) {
         const auto began = std::chrono::steady_clock::now();
         EXPECT_TRUE(held.unlock());
         between();

@@ -90,9 +90,8 @@ TEST_F(Lists, R44_a_node_that_connects_after_the_acquire_is_announced_too) {
     ASSERT_TRUE(lock);
     EXPECT_FALSE(other_list_of(connect({0, 1, 2, 3, 5}, "check"))) << "node 5 may be another name of node 4";
     servers[4].resume();
-    EXPECT_TRUE(eventually(patience, [&] {
-        return all_vote(holder) && other_list_of(connect({0, 1, 2, 3, 5}, "check"));
-    }));
+    EXPECT_TRUE(eventually(
+        patience, [&] { return all_vote(holder) && other_list_of(connect({0, 1, 2, 3, 5}, "check")); }));
 }
 
 // An unread reply would also hide a restart of the node from the next call.

@@ -160,9 +160,7 @@ TEST_F(OneNodeMessages, about_a_wrong_password) {
 TEST(Crashes, ask_about_tls_only_if_the_server_has_never_answered) {
     std::atomic<bool> is_dying{false};
     FakeNode node = scripted_node(
-        [&](const Request& request) {
-            return is_dying ? Answer{"", true} : agreeable_answer(request);
-        },
+        [&](const Request& request) { return is_dying ? Answer{"", true} : agreeable_answer(request); },
         Family::tcp);
     const auto fault_of = [&](Redlock& locks) {
         const std::size_t before = node.accepted();
@@ -184,10 +182,7 @@ TEST(Crashes, ask_about_tls_only_if_the_server_has_never_answered) {
 TEST(Crashes, of_a_sentinel_that_has_answered_do_not_ask_about_tls) {
     std::atomic<bool> is_dying{false};
     const FakeNode sentinel = scripted_node(
-        [&](const Request&) {
-            return is_dying ? Answer{"", true} : Answer{"*-1\r\n"};
-        },
-        Family::tcp);
+        [&](const Request&) { return is_dying ? Answer{"", true} : Answer{"*-1\r\n"}; }, Family::tcp);
     Options options = patient();
     options.restart_quarantine = 0s;
     Redlock locks{"redis+sentinel://127.0.0.1:" + std::to_string(sentinel.port()) + "/main", options};

@@ -198,9 +198,9 @@ std::atomic<int> pipe_signals{0};
 // With some other libraries and hiredis 0.14, SIGPIPE kills the process on the second write to a closed
 // connection.
 TEST(Misbehaviour, R21_a_connection_that_closes_raises_no_SIGPIPE) {
-    struct sigaction count {};
+    struct sigaction count{};
     count.sa_handler = [](int) { ++pipe_signals; };
-    struct sigaction old {};
+    struct sigaction old{};
     ASSERT_EQ(::sigaction(SIGPIPE, &count, &old), 0);
     for (const Family family : {Family::unix_socket, Family::tcp}) {
         const FakeNode node = scripted_node(

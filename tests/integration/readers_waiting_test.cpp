@@ -101,7 +101,9 @@ TEST_F(WaitingReaders, R47_a_writer_that_gives_up_lets_the_readers_behind_it_in)
 
 TEST_F(WaitingReaders, R47_a_writer_that_does_not_listen_keeps_no_reader_out) {
     auto reader = b.try_lock(shared("name"), 1h).value();
-    { const HungWaiter dead{cluster, "1"}; }
+    {
+        const HungWaiter dead{cluster, "1"};
+    }
     EXPECT_TRUE(eventually(patience, [&] { return got(a.try_lock(shared("name"), 60s)); }));
 }
 
@@ -306,9 +308,8 @@ TEST_F(SharedMutexes, a_reader_whose_lease_has_expired_still_keeps_local_writers
     EXPECT_FALSE(std::async(std::launch::async, [&] { return mutex.try_lock_for(20ms); }).get());
     EXPECT_THAT(mutex.last_failure().value_or(Failure{errc::unknown}).message(),
                 HasSubstr("this process itself holds"));
-    EXPECT_TRUE(std::async(std::launch::async, [&] {
-                    return std::shared_lock{mutex, 10s}.owns_lock();
-                }).get());
+    EXPECT_TRUE(
+        std::async(std::launch::async, [&] { return std::shared_lock{mutex, 10s}.owns_lock(); }).get());
 }
 
 TEST_F(SharedMutexes, refuse_what_cannot_work) {

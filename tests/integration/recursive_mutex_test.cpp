@@ -100,7 +100,9 @@ TEST_F(RecursiveMutexTest, Is_a_mutex_between_threads) {
             for (int i = 0; i < rounds; ++i) {
                 const std::lock_guard outer{mutex_};
                 const int before = counter;
-                { const std::lock_guard inner{mutex_}; }
+                {
+                    const std::lock_guard inner{mutex_};
+                }
                 std::this_thread::yield();
                 counter = before + 1;
             }

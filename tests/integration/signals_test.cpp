@@ -84,7 +84,7 @@ TEST(StopOnSignals, its_descriptor_closes_on_exec_and_system_calls_restart) {
         ::close(lowest_free);
         static_cast<void>(stop_on_signals());
         EXPECT_EQ(::fcntl(lowest_free, F_GETFD), FD_CLOEXEC);
-        struct sigaction action {};
+        struct sigaction action{};
         ::sigaction(SIGTERM, nullptr, &action);
         EXPECT_NE(action.sa_flags & SA_RESTART, 0);
     });
@@ -122,7 +122,7 @@ TEST(StopOnSignals, leaves_a_closed_standard_descriptor_to_the_program) {
 
 TEST(StopOnSignals, calls_an_earlier_handler_once_if_it_has_asked_for_that) {
     in_own_process([] {
-        struct sigaction action {};
+        struct sigaction action{};
         action.sa_flags = static_cast<int>(SA_RESETHAND);
         action.sa_handler = [](int /*signal*/) { ++earlier_calls; };
         ::sigaction(SIGTERM, &action, nullptr);
@@ -135,7 +135,7 @@ TEST(StopOnSignals, calls_an_earlier_handler_once_if_it_has_asked_for_that) {
 TEST(StopOnSignals, calls_both_kinds_of_earlier_handlers) {
     in_own_process([] {
         static_cast<void>(::signal(SIGINT, [](int signal) { earlier_calls += signal == SIGINT ? 1 : 0; }));
-        struct sigaction action {};
+        struct sigaction action{};
         action.sa_flags = SA_SIGINFO;
         action.sa_sigaction = [](int /*signal*/, siginfo_t* info, void* /*context*/) {
             earlier_calls += info->si_signo == SIGTERM ? 10 : 0;

@@ -190,7 +190,9 @@ TEST(Misuse, a_thread_that_does_not_wait_for_itself_gets_no_warning) {
         Mutex{locks, "name"}.lock();  // it is destroyed while locked
         Mutex first{locks, "name"};
         SharedMutex second{locks, "name"};
-        { const std::shared_lock reader{second}; }
+        {
+            const std::shared_lock reader{second};
+        }
         const std::lock_guard guard{first};
         EXPECT_FALSE(second.try_lock());
         std::thread{[&] { EXPECT_FALSE(second.try_lock_for(1ms)); }}.join();

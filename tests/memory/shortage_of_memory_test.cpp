@@ -186,9 +186,8 @@ TEST(ShortageOfMemory, A_client_that_could_not_be_made_leaves_nothing_behind) {
         auto transport = std::make_unique<ExemptTransport>(world);
         const long before = memory::blocks_in_use();
         memory::fail_after(count);
-        has_thrown = runs_short([&] {
-            const FrugalRedlock locks{std::move(transport), plain_options(), world.clock};
-        });
+        has_thrown = runs_short(
+            [&] { const FrugalRedlock locks{std::move(transport), plain_options(), world.clock}; });
         EXPECT_EQ(memory::has_failed(), has_thrown);
         memory::fail_never();
         transport.reset();

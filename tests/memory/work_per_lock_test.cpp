@@ -77,8 +77,7 @@ Task<> cycle_in_coroutine(Redlock& locks, std::string name, Between between, int
         int running = count;
         spawn(cycle_in_coroutine(locks, "orders/0", between, running));
         for (int i = 1; i < count; ++i)
-            spawn(cycle_in_coroutine(
-                locks, "orders/" + std::to_string(i), [] {}, running));
+            spawn(cycle_in_coroutine(locks, "orders/" + std::to_string(i), [] {}, running));
         // NOLINTNEXTLINE(bugprone-infinite-loop): the coroutines count down
         while (running > 0) locks.run_for(200ms);
     };

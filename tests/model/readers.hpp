@@ -362,7 +362,7 @@ class Steps {
         return who;
     }
 
-    [[nodiscard]] int count(int who, int Link::*flag) const {
+    [[nodiscard]] int count(int who, int Link::* flag) const {
         int sum = 0;
         for (int node = 0; node < m_.nodes; ++node) sum += link(who, node).*flag;
         return sum;

@@ -76,7 +76,7 @@ explore() {
     build=$(mktemp -d)
     # shellcheck disable=SC2064  # expanded now: the variable is gone when the script ends
     trap "rm -rf -- '$build'" EXIT
-    "$compiler" -std=c++20 -O2 -Wall -Wextra -Wpedantic -Wconversion -Wshadow \
+    "$compiler" -std=c++23 -O2 -Wall -Wextra -Wpedantic -Wconversion -Wshadow \
         "$here/check.cpp" -o "$build/check" || return 2
     # The default run must fit into the memory that CI has.
     ((${#long[@]})) || ulimit -v $((4 * 1024 * 1024))

@@ -75,7 +75,7 @@ class Workshop:
         self.must_work(["cmake", "--preset", "mutants", "-S", ROOT, "-B", self.cmake])
         self.settings = json.loads((self.cmake / "tests/mutants/workshop.json").read_text(encoding="utf-8"))
         self.compiler = [word for word in self.settings["compiler"] if word]
-        self.flags = [*(flag for flag in self.settings["flags"] if flag), "-std=c++20", "-w"]
+        self.flags = [*(flag for flag in self.settings["flags"] if flag), "-std=c++23", "-w"]
         self.locks = {}
         self.lock = threading.Lock()
         # The third-party headers are precompiled. ccache needs this setting to work with them.

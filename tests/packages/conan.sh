@@ -54,7 +54,7 @@ END
 conan profile detect
 stand_in hiredis 1.2.0 '"hiredis"'
 stand_in openssl 3.0.0 '"ssl", "crypto"'
-settings=(-s compiler.cppstd=20 -s build_type=Debug -c "tools.cmake.cmake_layout:test_folder=$PWD/test")
+settings=(-s compiler.cppstd=23 -s build_type=Debug -c "tools.cmake.cmake_layout:test_folder=$PWD/test")
 
 conan create "$source_dir/packaging/conan" "${settings[@]}"
 [[ $(grep -c '^redlock .* without TLS$' log) -eq 2 ]] || fail "the checkout's test programs did not run"

@@ -100,7 +100,7 @@ def main():
         for name in ("include/redlock/c.h", "src/redlock_c.cpp"):
             assert (pathlib.Path(package.package_folder) / name).is_file(), name
         program = folder + "/example"
-        subprocess.run(["g++", "-std=c++20", f"-I{package.package_folder}/include", str(RECIPE.parent / "test_package/example.cpp"),
+        subprocess.run(["g++", "-std=c++23", f"-I{package.package_folder}/include", str(RECIPE.parent / "test_package/example.cpp"),
                         "-lhiredis", "-pthread", "-o", program], check=True)
         subprocess.run([program], check=True)
     package.ref = "redlock"

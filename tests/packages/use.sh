@@ -21,7 +21,7 @@ int main() {
 }
 END
 # shellcheck disable=SC2046  # several words
-g++ -std=c++20 /tmp/app.cpp $(pkg-config --cflags --libs redlock) -o /tmp/app
+g++ -std=c++23 /tmp/app.cpp $(pkg-config --cflags --libs redlock) -o /tmp/app
 
 cat >/tmp/app.c <<'END'
 #include <redlock/c.h>

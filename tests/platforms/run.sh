@@ -170,7 +170,7 @@ link_optional_headers() {
 # Without std::stop_token, the first error must name the remedy, and the remedy must work.
 check_old_libcxx() {
     conda libcxx-devel=18.1.8
-    local compile=("$prefix/bin/c++" -std=c++20 -fsyntax-only -nostdinc++ -isystem "$conda/include/c++/v1"
+    local compile=("$prefix/bin/c++" -std=c++23 -fsyntax-only -nostdinc++ -isystem "$conda/include/c++/v1"
         -Wno-unused-command-line-argument -Iinclude -isystem "$prefix/include")
     local name errors expected='static assertion failed: redlock needs std::stop_token.*redlock stops here'
     for name in redlock options lock mutex async leader shards interface testing; do

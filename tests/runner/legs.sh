@@ -265,7 +265,7 @@ tidy_opentelemetry() {
     local headers=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/debian-13/usr/include
     [[ -d $headers/opentelemetry ]] && has_our_clang_tidy || return 0
     tests/tidy.py tests/opentelemetry/*.cpp tests/compat/*_opentelemetry.cpp tests/consumer/project/opentelemetry.cpp \
-        -- -std=c++20 -Iinclude -Itests -DREDLOCK_COMPILED -DHAVE_ABSEIL -idirafter "$headers"
+        -- -std=c++23 -Iinclude -Itests -DREDLOCK_COMPILED -DHAVE_ABSEIL -idirafter "$headers"
 }
 
 on_platform() {

@@ -52,9 +52,7 @@ class AsyncUser final : private detail::CallHost {
         [[nodiscard]] bool await_ready() const noexcept { return false; }
         [[nodiscard]] bool await_suspend(std::coroutine_handle<> worker) {
             if (!call_->start(detail::resuming(worker))) return false;
-            if (give_up_at_)
-                user_.schedule(
-                    *give_up_at_, [this, worker] { give_up(worker); }, this);
+            if (give_up_at_) user_.schedule(*give_up_at_, [this, worker] { give_up(worker); }, this);
             return true;
         }
         [[nodiscard]] std::optional<T> await_resume() {

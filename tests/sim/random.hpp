@@ -49,12 +49,12 @@ class Random {
     }
 
     template <class Duration>
-    requires requires(Duration d) { d.count(); }
+        requires requires(Duration d) { d.count(); }
     [[nodiscard]] Duration between(Duration low, Duration high) noexcept {
         return Duration{between(std::int64_t{low.count()}, std::int64_t{high.count()})};
     }
     template <class Duration>
-    requires requires(Duration d) { d.count(); }
+        requires requires(Duration d) { d.count(); }
     [[nodiscard]] Duration spread(Duration low, Duration high) noexcept {
         return Duration{spread(std::int64_t{low.count()}, std::int64_t{high.count()})};
     }

@@ -86,7 +86,7 @@ const std::vector<Amount>& amounts() {
 }
 
 // Each amount is one part, because the doubling of an excuse would not show in a smaller one.
-std::vector<Part> parts_of(std::uint64_t Amount::*column) {
+std::vector<Part> parts_of(std::uint64_t Amount::* column) {
     std::vector<Part> parts;
     for (const Amount& amount : amounts()) {
         const std::uint64_t first = column == &Amount::in_all ? 1 + amount.in_gate : 1;

@@ -30,7 +30,9 @@ class Timeline {
    private:
     void append(std::string_view part) { text_.append(part); }
     template <class Number>
-    void append(Number number) requires std::integral<Number> {
+    void append(Number number)
+        requires std::integral<Number>
+    {
         text_.append(std::to_string(number));
     }
     void append(std::chrono::nanoseconds time) {

@@ -78,7 +78,7 @@ class World {
     void live() {
         if (plan_.race_at) return race();
         if (plan_.shortening) return shorten(*plan_.shortening);
-        if constexpr (requires(typename Floor::Transport & deep) { deep.block_with(nullptr); }) {
+        if constexpr (requires(typename Floor::Transport& deep) { deep.block_with(nullptr); }) {
             if (plan_.family == Family::network) return survive();
         }
         if (!plan_.loops.empty()) return visit();

@@ -216,9 +216,8 @@ void RedisCluster::abort_move(const Move& move) {
     const std::string slot = std::to_string(move.slot);
 
     for (RedisServer* end : {&move.target, &master_of(move.slot)}) {
-        wait_for("the move is given up", [&] {
-            return !end->query({"CLUSTER", "SETSLOT", slot, "STABLE"}).is_error();
-        });
+        wait_for("the move is given up",
+                 [&] { return !end->query({"CLUSTER", "SETSLOT", slot, "STABLE"}).is_error(); });
     }
 }
 

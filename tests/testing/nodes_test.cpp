@@ -91,9 +91,8 @@ TEST(TestNodes, release_notifies_a_waiter) {
         nodes.take(held, 60s);
         auto waiter = std::async([&] { return got(locks.lock(wanted, {.ttl = 60s, .wait = patience})); });
         RedisClient first = client_of(nodes[0]);
-        ASSERT_TRUE(eventually(patience, [&] {
-            return first.query({"EXISTS", "{a}:redlock-queue"}).number() == 1;
-        }));
+        ASSERT_TRUE(
+            eventually(patience, [&] { return first.query({"EXISTS", "{a}:redlock-queue"}).number() == 1; }));
         nodes.release(released);
         EXPECT_TRUE(waiter.get());
         EXPECT_TRUE(seen->hears("notified")) << released;

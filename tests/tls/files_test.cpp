@@ -219,7 +219,7 @@ TEST_F(TlsFiles, the_permissions_of_the_effective_user_apply) {
 TEST_F(TlsFiles, unchanged_files_are_not_read_again) {
     const auto tls = openssl_tls({.ca_file = path("ca")});
     // Change the contents but keep the size and the times. Reading the file again would now fail.
-    struct stat before {};
+    struct stat before{};
     ASSERT_EQ(::stat(path("ca").c_str(), &before), 0);
     write("ca", std::string(static_cast<std::size_t>(before.st_size), 'x'));
     const std::array times{before.st_atim, before.st_mtim};

@@ -89,31 +89,19 @@ TEST(Construction, every_form_compiles_and_connects_to_nothing) {
 // about the invalid name proves that the value was read as the option.
 template <class Nodes>
 void expect_options_after(const Nodes& nodes) {
-    EXPECT_NE(complaint([&] {
-                  Redlock locks{nodes, {.client_name = "a b"}};
-              }).find("Options::client_name"),
+    EXPECT_NE(complaint([&] { Redlock locks{nodes, {.client_name = "a b"}}; }).find("Options::client_name"),
               std::string::npos);
-    EXPECT_NE(complaint([&] {
-                  Redlock locks{nodes, {.client_name = "a b"}};
-              }).find("Options::client_name"),
+    EXPECT_NE(complaint([&] { Redlock locks{nodes, {.client_name = "a b"}}; }).find("Options::client_name"),
               std::string::npos);
     EXPECT_NE(complaint([&] { Redlock locks(nodes, {.client_name = "a b"}); }).find("Options::client_name"),
               std::string::npos);
-    EXPECT_NE(complaint([&] {
-                  Redlock locks{nodes, {.fence_suffix = "{"}};
-              }).find("Options::fence_suffix"),
+    EXPECT_NE(complaint([&] { Redlock locks{nodes, {.fence_suffix = "{"}}; }).find("Options::fence_suffix"),
               std::string::npos);
-    EXPECT_NE(complaint([&] {
-                  Redlock locks{nodes, {.queue_suffix = "{"}};
-              }).find("Options::queue_suffix"),
+    EXPECT_NE(complaint([&] { Redlock locks{nodes, {.queue_suffix = "{"}}; }).find("Options::queue_suffix"),
               std::string::npos);
-    EXPECT_NE(complaint([&] {
-                  Redlock locks{nodes, {.backlog = 1}};
-              }).find("Options::backlog"),
+    EXPECT_NE(complaint([&] { Redlock locks{nodes, {.backlog = 1}}; }).find("Options::backlog"),
               std::string::npos);
-    EXPECT_NE(complaint([&] {
-                  Redlock locks{nodes, {.retry = {.base = 0ms}}};
-              }).find("RetryPolicy::base"),
+    EXPECT_NE(complaint([&] { Redlock locks{nodes, {.retry = {.base = 0ms}}}; }).find("RetryPolicy::base"),
               std::string::npos);
     const Redlock named{nodes, {.client_name = "redis://b"}};  // could be read as a URI or as the option
     const Redlock suffixed{nodes, {.fence_suffix = "redis://b"}};
@@ -133,9 +121,8 @@ TEST(Construction, the_second_brace_list_is_the_options) {
     };
     EXPECT_TRUE(is_about_the_name([] { Redlock locks{{"redis://a"}, {.client_name = "a b"}}; }));
     EXPECT_TRUE(is_about_the_name([] { Redlock locks{{"redis://a", "redis://b"}, {.client_name = "a b"}}; }));
-    EXPECT_TRUE(is_about_the_name([] {
-        Redlock locks({"redis://a", "redis://b", "redis://c"}, {.client_name = "a b"});
-    }));
+    EXPECT_TRUE(is_about_the_name(
+        [] { Redlock locks({"redis://a", "redis://b", "redis://c"}, {.client_name = "a b"}); }));
     const std::string node = "redis://a";
     EXPECT_TRUE(is_about_the_name([&] { Redlock locks{{node, "redis://b"}, {.client_name = "a b"}}; }));
 }
@@ -149,9 +136,8 @@ TEST(Construction, N_0_is_refused) {
 }
 
 TEST(Construction, the_same_node_twice_is_refused_and_named) {
-    const std::string message = complaint([] {
-        Redlock locks{{"redis://a", "redis://b", "redis://u:hunter2@A:6379/3"}};
-    });
+    const std::string message =
+        complaint([] { Redlock locks{{"redis://a", "redis://b", "redis://u:hunter2@A:6379/3"}}; });
     EXPECT_NE(message.find("redis://a:6379/3 is listed twice"), std::string::npos) << message;
     EXPECT_EQ(message.find("hunter2"), std::string::npos);
     EXPECT_NE(complaint([] { Redlock locks{"unix:///a,unix:///a?db=1"}; }), "");
@@ -267,17 +253,15 @@ static_assert(!std::is_constructible_v<Resources, Token>);
 static_assert(!std::is_constructible_v<Token, std::string>);
 
 template <class... Arguments>
-constexpr bool can_adopt = requires(Redlock& locks, const Arguments&... arguments) {
-    locks.adopt(arguments...);
-};
+constexpr bool can_adopt =
+    requires(Redlock& locks, const Arguments&... arguments) { locks.adopt(arguments...); };
 static_assert(can_adopt<const char*, Token, std::chrono::milliseconds>);
 static_assert(!can_adopt<Token, const char*, std::chrono::milliseconds>);
 static_assert(!can_adopt<const char*, const char*, std::chrono::milliseconds>);
 
 template <class... Arguments>
-constexpr bool can_try_lock = requires(Redlock& locks, const Arguments&... arguments) {
-    locks.try_lock(arguments...);
-};
+constexpr bool can_try_lock =
+    requires(Redlock& locks, const Arguments&... arguments) { locks.try_lock(arguments...); };
 static_assert(can_try_lock<const char*, std::chrono::seconds>);
 static_assert(!can_try_lock<std::chrono::seconds, const char*>);
 static_assert(!can_try_lock<const char*, int>, "a number without a unit");

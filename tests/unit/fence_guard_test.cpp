@@ -200,9 +200,8 @@ TEST(FenceGuard, apply_returns_the_result_of_the_action) {
 
 TEST(FenceGuard, a_failure_of_the_action_is_the_failure_of_the_call) {
     FenceGuard guard;
-    const auto failed = guard.apply("file", 5, []() -> Result<int> {
-        return Failure{errc::unknown, "half written"};
-    });
+    const auto failed =
+        guard.apply("file", 5, []() -> Result<int> { return Failure{errc::unknown, "half written"}; });
     static_assert(std::is_same_v<decltype(failed), const Result<int>>);
     ASSERT_FALSE(failed);
     EXPECT_EQ(failed.error().code(), errc::unknown);

@@ -63,7 +63,9 @@ TEST(Observer, is_notified_of_nodes_that_come_up_once) {
 
 TEST(Observer, a_destructor_and_an_asynchronous_release_are_reported_too) {
     Observed one;
-    { const auto lock = one.locks->try_lock("a", 10s); }
+    {
+        const auto lock = one.locks->try_lock("a", 10s);
+    }
     const Lines lines = one.end();
     EXPECT_EQ(std::count(lines.begin(), lines.end(), "released unlocked ok a 0/0"), 1) << one.seen->text();
 }

@@ -40,7 +40,9 @@ TEST(Outage, R55_counts_from_the_first_silence_or_from_the_start_of_the_call) {
 }
 
 TEST(Outage, R55_accepts_what_the_least_patient_waiter_does) {
-    const struct { Ms joins, accepted; } steps[] = {{endless, max_duration}, {5s, 5s}, {9s, 5s}, {1s, 1s}};
+    const struct {
+        Ms joins, accepted;
+    } steps[] = {{endless, max_duration}, {5s, 5s}, {9s, 5s}, {1s, 1s}};
     Outage outage;
     for (const auto& step : steps) {
         outage.on_joined(step.joins);

@@ -164,13 +164,9 @@ TEST(Result, holds_move_only_types) {
 }
 
 template <class Tested>
-constexpr bool can_be_tested = requires(Tested result) {
-    static_cast<bool>(static_cast<Tested>(result));
-};
+constexpr bool can_be_tested = requires(Tested result) { static_cast<bool>(static_cast<Tested>(result)); };
 template <class Tested>
-constexpr bool can_be_asked = requires(Tested result) {
-    static_cast<Tested>(result).has_value();
-};
+constexpr bool can_be_asked = requires(Tested result) { static_cast<Tested>(result).has_value(); };
 
 // The body of `if (locks.try_lock("a", 5s))` would run without the lock.
 TEST(Result, of_a_lock_cannot_be_tested_as_a_temporary) {

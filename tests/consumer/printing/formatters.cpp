@@ -28,9 +28,8 @@ struct library::formatter<redlock::errc> : Own {};
 template <class Char>
 struct library::formatter<redlock::Failure, Char> : Own {};
 template <class Enum>
-requires std::is_enum_v<Enum>
-struct library::formatter<Enum, char> : Own {
-};
+    requires std::is_enum_v<Enum>
+struct library::formatter<Enum, char> : Own {};
 #endif
 
 int main() {

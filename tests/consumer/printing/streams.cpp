@@ -24,8 +24,8 @@ auto& operator<<(auto& out, errc) { return out << "own"; }
 }  // namespace app
 #elif defined(OWN_FOR_MANY_TYPES)
 template <class T>
-requires std::is_enum_v<T> || std::is_same_v<T, Failure> std::ostream& operator<<(std::ostream& out,
-                                                                                  const T&) {
+    requires std::is_enum_v<T> || std::is_same_v<T, Failure>
+std::ostream& operator<<(std::ostream& out, const T&) {
     return out << "own";
 }
 #elif defined(OWN_FOR_A_WRAPPER)

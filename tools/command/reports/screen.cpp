@@ -30,7 +30,7 @@ void leave() {
 }
 
 void set_handler(int number, void (*handler)(int)) {
-    struct sigaction action {};
+    struct sigaction action{};
     action.sa_handler = handler;
     action.sa_flags = SA_RESTART;
     ::sigaction(number, &action, nullptr);
@@ -80,7 +80,7 @@ void draw(const Screen::Layout& layout) {
 Screen::Screen() {
     ::sigemptyset(&handled_);
     for (const int number : {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGTSTP, SIGCONT, SIGWINCH}) {
-        struct sigaction before {};
+        struct sigaction before{};
         ::sigaction(number, nullptr, &before);
         if (before.sa_handler == SIG_IGN) continue;
         ::sigaddset(&handled_, number);

@@ -24,7 +24,7 @@ bool is_forwarded(int signal) noexcept {
     constexpr std::array own{SIGKILL, SIGSTOP, SIGCHLD, SIGTTIN, SIGTTOU, SIGPIPE, SIGXFSZ,
                              SIGSEGV, SIGBUS,  SIGFPE,  SIGILL,  SIGTRAP, SIGSYS,  SIGABRT};
     // The kernel queues a blocked signal even if it is ignored, as SIGHUP is under nohup.
-    struct sigaction action {};
+    struct sigaction action{};
     return std::ranges::count(own, signal) == 0 && ::sigaction(signal, nullptr, &action) == 0 &&
            action.sa_handler != SIG_IGN;
 }

@@ -172,7 +172,7 @@ File adopt(int fd, const char* mode, const char* what) {
 File open_locked(const Path& path) {
     const auto deadline = std::chrono::steady_clock::now() + 2s;
     for (;; std::this_thread::sleep_for(2ms)) {
-        struct stat named {};
+        struct stat named{};
         if (::lstat(path.c_str(), &named) == 0 && !S_ISREG(named.st_mode)) {
             throw std::runtime_error{S_ISLNK(named.st_mode) ? "it is a symbolic link, not a regular file"
                                                             : "it is not a regular file"};
@@ -182,7 +182,7 @@ File open_locked(const Path& path) {
         int fd = ::open(path.c_str(), flags | O_RDWR, readable_by_all);
         if (fd < 0) fd = ::open(path.c_str(), flags | O_RDONLY, readable_by_all);
         File file = adopt(fd, "r", "cannot open it");
-        struct stat opened {};
+        struct stat opened{};
         if (::flock(fd, LOCK_EX | LOCK_NB) != 0) {
             if (errno != EWOULDBLOCK) throw_errno("cannot lock it");
         } else if (::fstat(fd, &opened) == 0 && ::lstat(path.c_str(), &named) == 0 &&

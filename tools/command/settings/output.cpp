@@ -39,7 +39,7 @@ bool is_writable(int descriptor, int timeout_ms) noexcept {
 
 /// A full pipe takes our line only after a whole page was read. This number shows a slow reader sooner.
 int unread_bytes() noexcept {
-    struct stat kind {};
+    struct stat kind{};
     int bytes = 0;
     ::fstat(STDERR_FILENO, &kind);
     ::ioctl(STDERR_FILENO, S_ISFIFO(kind.st_mode) ? FIONREAD : TIOCOUTQ, &bytes);

@@ -113,7 +113,7 @@ class SmallVector {
         const std::size_t capacity = std::max(count, 2 * size());
         static_assert(alignof(T) <= __STDCPP_DEFAULT_NEW_ALIGNMENT__);
         if (capacity > std::min<std::size_t>(UINT32_MAX, PTRDIFF_MAX / item_size)) throw std::bad_alloc{};
-        T* const larger = static_cast<T*>(::operator new(capacity* item_size));
+        T* const larger = static_cast<T*>(::operator new(capacity * item_size));
         const std::uint32_t size = size_;
         move_elements_to(larger);
         clear();

@@ -32,7 +32,7 @@ inline constexpr std::array<std::string_view, 9> spaces{" ",      "\t",     "\n"
 [[nodiscard]] inline std::runtime_error unreadable(const std::string& source, const std::string& path,
                                                    int error) {
     const auto is_known = [](const std::string& name) {
-        struct stat status {};
+        struct stat status{};
         return ::stat(name.c_str(), &status) == 0 || (errno == EACCES && name.starts_with('/'));
     };
     if (!is_known(path) && !is_known(path.substr(0, path.rfind('/')))) {
@@ -81,7 +81,7 @@ inline constexpr std::array<std::string_view, 9> spaces{" ",      "\t",     "\n"
 }
 
 [[nodiscard]] inline bool is_regular_file(const std::string& path) {
-    struct stat status {};
+    struct stat status{};
     return ::stat(path.c_str(), &status) == 0 && S_ISREG(status.st_mode);
 }
 

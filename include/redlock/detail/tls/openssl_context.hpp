@@ -49,7 +49,7 @@ struct FileState {
     friend bool operator==(const FileState&, const FileState&) = default;
 
     [[nodiscard]] static FileState of(const std::string& path) noexcept {
-        struct stat found {};
+        struct stat found{};
         if (path.empty() || ::stat(path.c_str(), &found) != 0) return {};
 #ifdef __APPLE__
         const timespec modified = found.st_mtimespec;

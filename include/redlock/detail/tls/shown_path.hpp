@@ -18,7 +18,7 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
     std::size_t length = 0;
     while (length < path.size()) {
         const std::size_t next = std::min(path.find('/', length), path.size() - 1) + 1;
-        struct stat found {};
+        struct stat found{};
         if (path.find('\0') < next || ::lstat(path.substr(0, next).c_str(), &found) != 0) break;
         length = next;
     }

@@ -87,7 +87,7 @@ inline constexpr std::uint32_t overlayfs_magic = 0x794C'7630;
                                           {0xFE53'4D42, "SMB"},
                                           {0x6573'5546, "FUSE"},
                                           {0x0102'1997, "9p"}}};
-    struct statfs about {};
+    struct statfs about{};
     if (::statfs(directory.c_str(), &about) != 0) {
         const int error = errno;
         return joined({path_in_quotes(directory), " cannot be used for wills: ", words_for_error(error)});
@@ -105,7 +105,7 @@ inline constexpr std::uint32_t overlayfs_magic = 0x794C'7630;
 }
 
 [[nodiscard]] inline bool is_on_tmpfs(const Descriptor& file) noexcept {
-    struct statfs about {};
+    struct statfs about{};
     return ::fstatfs(file.get(), &about) == 0 && static_cast<std::uint32_t>(about.f_type) == tmpfs_magic;
 }
 

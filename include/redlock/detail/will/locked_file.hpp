@@ -45,7 +45,7 @@ class LockedFile {
         };
         const std::uint64_t boot = this_boot();
         Descriptor locked{create_unnamed(directory)};
-        struct stat about {};
+        struct stat about{};
         check(locked.get() >= 0 && ::flock(locked.get(), LOCK_EX | LOCK_NB) == 0 &&
               ::fstat(locked.get(), &about) == 0);
         // The umask may have taken rights that we and the executor need.
@@ -108,7 +108,7 @@ class LockedFile {
 
     /// Returns false if an executor would not find the whole file.
     [[nodiscard]] bool is_in_place() const noexcept {
-        struct stat about {};
+        struct stat about{};
         // A program that has changed its root or dropped its rights cannot see the file, but an executor may.
         if (identity_of_root() != root_) return true;
         if (::lstat(path_.c_str(), &about) != 0) return errno != ENOENT && errno != ENOTDIR;
@@ -129,7 +129,7 @@ class LockedFile {
     };
 
     [[nodiscard]] static FileIdentity identity_of_root() noexcept {
-        struct stat about {};
+        struct stat about{};
         return ::stat("/", &about) == 0 ? identity_of(about, 0) : FileIdentity{};
     }
 
@@ -139,7 +139,7 @@ class LockedFile {
 
     /// Empties the file if it still has a name. Returns true if no executor can find an entry in it.
     [[nodiscard]] bool make_harmless() noexcept {
-        struct stat about {};
+        struct stat about{};
         if (!has_descriptor() || ::fstat(file_.get(), &about) != 0) return false;
         return about.st_nlink == 0 || (::ftruncate(file_.get(), will_block) == 0 &&
                                        ::ftruncate(file_.get(), static_cast<off_t>(size_)) == 0);

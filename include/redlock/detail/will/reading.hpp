@@ -73,7 +73,7 @@ struct FoundWill {
 /// Searches the directory, its siblings on the same file system, and the subdirectories of their shards.
 [[nodiscard]] inline bool has_dead_will_near(const std::filesystem::path& directory) {
     const auto device_of = [](const std::filesystem::path& path) {
-        struct stat about {};
+        struct stat about{};
         return ::stat(path.c_str(), &about) == 0 ? about.st_dev : 0;
     };
     const auto device = device_of(directory);
@@ -104,7 +104,7 @@ struct FoundWill {
                        error == EACCES ? "; run as the user of its process" : "");
     };
 
-    struct stat about {};
+    struct stat about{};
     const bool is_visible = ::lstat(path.c_str(), &about) == 0;
     if (is_visible && !S_ISREG(about.st_mode)) return refused("is not a regular file", advice);
     const Descriptor file = open_if_dead(path);
