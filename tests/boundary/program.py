@@ -34,7 +34,7 @@ def build(switches, folder, jobs):
     units = {"simulators": ["boundary/switches.hpp", "sim/run.cpp", "sim/deep/run.cpp"],
              "main": ["boundary/switches.cpp", "boundary/schedule.cpp"]}
     includes = [f"-I{path}" for path in (folder / "include", ROOT / "include", ROOT / "tests")]
-    compiler = ["ccache", "clang++"] if shutil.which("ccache") else ["clang++"]
+    compiler = ["ccache", "clang++-22"] if shutil.which("ccache") else ["clang++-22"]
 
     def compile_unit(name):
         unit = folder / f"{name}.cpp"
@@ -43,7 +43,7 @@ def build(switches, folder, jobs):
         return unit.with_suffix(".o")
 
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
-        must_work(["clang++", *pool.map(compile_unit, units), "-lhiredis", "-pthread", "-o", folder / "schedule"])
+        must_work(["clang++-22", *pool.map(compile_unit, units), "-lhiredis", "-pthread", "-o", folder / "schedule"])
     return folder / "schedule"
 
 

@@ -47,7 +47,7 @@ heading() {
 
 find_compiler() {
     local candidate
-    for candidate in ${CXX:-c++ g++ clang++}; do
+    for candidate in ${CXX:-g++ clang++-22}; do
         if command -v "$candidate" >/dev/null; then
             echo "$candidate"
             return

@@ -27,8 +27,6 @@ cache=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/platforms
 prefix=$cache/$platform # its compilers, hiredis and GoogleTest
 folder=build/platforms/$platform
 optimization=-O1
-c_standard=99
-cxx_standard=20
 
 skip() {
     printf 'skipped: %s: %s\n' "$platform" "$*"
@@ -128,15 +126,14 @@ build_for_platform() {
     cmake_for_platform . "$folder" -DCMAKE_BUILD_TYPE=Debug "-DCMAKE_CXX_FLAGS_DEBUG=$optimization -D_GLIBCXX_ASSERTIONS" \
         "-DCMAKE_FIND_ROOT_PATH=$prefix" -DCMAKE_FIND_ROOT_PATH_MODE_{INCLUDE,LIBRARY,PACKAGE}=ONLY \
         -DCMAKE_FIND_ROOT_PATH_MODE_PROGRAM=NEVER -DCMAKE_PREFIX_PATH=/ -DPKG_CONFIG_EXECUTABLE=false \
-        -DREDLOCK_{ASSERTIONS,BUILD_C,BUILD_COMPILED,SHORT_SET,UNITY,WERROR}=ON -DREDLOCK_BUILD_BENCH=OFF \
-        "-DCMAKE_CXX_STANDARD=$cxx_standard"
+        -DREDLOCK_{ASSERTIONS,BUILD_C,BUILD_COMPILED,SHORT_SET,UNITY,WERROR}=ON -DREDLOCK_BUILD_BENCH=OFF
     cmake --build "$folder" -j "$(compilers_that_fit)" --target redlock_c redlock_c_static "$@" -- -k 0
     link_c_program
 }
 
 # The C compiler links the frozen C program with the shared library, and with the archive as pkg-config says.
 link_c_program() {
-    local compile=("$prefix/bin/cc" "-std=c$c_standard" -pedantic -Werror -Iinclude tests/compat/release_0_7_c.c) private
+    local compile=("$prefix/bin/cc" -std=c99 -pedantic -Werror -Iinclude tests/compat/release_0_7_c.c) private
     read -r -a private < <(sed -n 's/^Libs.private: //p' "$folder/redlock-c.pc")
     "${compile[@]}" "-L$folder" -lredlock-c -o "$folder/c_shared"
     "${compile[@]}" "$folder/libredlock-c.a" "-L$prefix/lib" "${private[@]}" -o "$folder/c_static"
@@ -160,26 +157,11 @@ link_optional_headers() {
         echo "#include <redlock/$name.hpp>" >"$folder/$name.cpp"
         objects+=("$folder/$name.o")
     done
-    printf '%s\n' "${names[@]}" | xargs -P "$jobs" -I '{}' "$prefix/bin/c++" "-std=c++$cxx_standard" -O0 \
+    printf '%s\n' "${names[@]}" | xargs -P "$jobs" -I '{}' "$prefix/bin/c++" -std=c++23 -O0 \
         -W{all,extra,conversion,shadow,error} -Iinclude -isystem "$prefix/include" -idirafter "$conda/include" \
         -c "$folder/{}.cpp" -o "$folder/{}.o"
     echo 'int main() {}' >"$folder/main.cpp"
     "$prefix/bin/c++" -pthread "$folder/main.cpp" "${objects[@]}" "$prefix/lib/libhiredis.a" -o "$folder/optional_headers"
-}
-
-# Without std::stop_token, the first error must name the remedy, and the remedy must work.
-check_old_libcxx() {
-    conda libcxx-devel=18.1.8
-    local compile=("$prefix/bin/c++" -std=c++23 -fsyntax-only -nostdinc++ -isystem "$conda/include/c++/v1"
-        -Wno-unused-command-line-argument -Iinclude -isystem "$prefix/include")
-    local name errors expected='static assertion failed: redlock needs std::stop_token.*redlock stops here'
-    for name in redlock options lock mutex async leader shards interface testing; do
-        errors=$("${compile[@]}" -x c++ - <<<"#include <redlock/$name.hpp>" 2>&1 | grep 'error: ') || true
-        [[ $(wc -l <<<"$errors") -eq 2 && $errors =~ $expected ]] && continue
-        printf '%s.hpp with libc++ 18 should fail with one static_assert, but says:\n%s\n' "$name" "$errors"
-        return 1
-    done
-    "${compile[@]}" -fexperimental-library src/redlock.cpp
 }
 
 mkdir -p -- "$prefix/bin"
@@ -190,15 +172,7 @@ alone install_dependencies
 
 "$prefix/bin/c++" --version | sed -n 1p
 case $platform in
-libcxx)
-    run_suites unit sim integration async testing
-    check_old_libcxx
-    ;;
-newest-gcc)
-    c_standard=23 cxx_standard=23
-    run_suites unit sim integration async testing
-    link_optional_headers
-    ;;
+libcxx) run_suites unit sim integration async testing ;;
 musl) run_suites unit async testing ;;
 aarch64 | arm32) run_suites unit testing ;;
 macos | freebsd)

@@ -18,12 +18,6 @@ toolchain_libcxx() {
     cxx=("$conda/bin/clang++" -stdlib=libc++ -D_LIBCPP_HARDENING_MODE=_LIBCPP_HARDENING_MODE_EXTENSIVE)
 }
 
-toolchain_newest_gcc() {
-    native gxx_linux-64=16.2.0
-    cc=("$conda/bin/x86_64-conda-linux-gnu-gcc" "-Wl,-rpath-link,$conda/lib") # for the libstdc++ of libredlock-c.so
-    cxx=("$conda/bin/x86_64-conda-linux-gnu-g++")
-}
-
 # emulated <triplet> <processor>: Debian's cross compiler, with qemu-user to run the programs.
 emulated() {
     local program

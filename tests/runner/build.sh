@@ -75,13 +75,13 @@ run_tests_in() {
 
 # The package is optional, because not every distribution ships the runtimes separately from clang.
 has_clang_sanitizers() {
-    echo 'int main() {}' | clang++ -fsanitize=thread -x c++ - -o /dev/null 2>/dev/null
+    echo 'int main() {}' | clang++-22 -fsanitize=thread -x c++ - -o /dev/null 2>/dev/null
 }
 
 # libFuzzer comes with the sanitizer runtimes.
 has_clang_fuzzer() {
     echo 'extern "C" int LLVMFuzzerTestOneInput(const char*, unsigned long) { return 0; }' |
-        clang++ -fsanitize=fuzzer -x c++ - -o /dev/null 2>/dev/null
+        clang++-22 -fsanitize=fuzzer -x c++ - -o /dev/null 2>/dev/null
 }
 
 # Prints the failed tests of the part that has just run, and the messages of the first few.

@@ -19,7 +19,7 @@ TEST(Off, DISABLED_test) {}
 TEST(Early, exits) { std::exit(0); }
 END
 cat >CMakeLists.txt <<'END'
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(plant CXX)
 enable_testing()
 find_package(GTest REQUIRED)

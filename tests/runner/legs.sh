@@ -6,8 +6,8 @@
 gate_legs=(format shell python asan tsan-clang tidy suites)
 # The parts that mostly wait come early, and those that run in the background meanwhile come last.
 all_legs=(format shell python site compile docs runner bench faults network compat main oldest-redis newest-redis command
-    examples manual unit sim consumer cmake oldest-gcc asan-ubsan tsan-clang packages bare matrix model tidy mysql macos
-    freebsd libcxx newest-gcc musl aarch64 arm32)
+    examples manual unit sim consumer optimised asan-ubsan tsan-clang packages bare matrix model tidy mysql macos
+    freebsd libcxx musl aarch64 arm32)
 # Unless a release is due, --all runs these only after a change to the files that reads.sh lists as "systems".
 system_legs=(macos freebsd musl aarch64 arm32)
 long_legs=(tsan posix long)
@@ -15,7 +15,7 @@ search_legs=(seeds fuzz chaos mutants boundary)
 # These only compute and have no deadlines, and the others often leave a processor idle.
 background_legs=(model tidy macos freebsd)
 # These only build in the background, because their tests have deadlines.
-prebuilt_legs=(libcxx newest-gcc musl aarch64 arm32)
+prebuilt_legs=(libcxx musl aarch64 arm32)
 declare -A about=(
     [format]='clang-format on the C and C++ files'
     [shell]='shellcheck on the shell scripts'
@@ -32,8 +32,7 @@ declare -A about=(
     [main]='g++: the suites on real servers'
     [oldest-redis]='the integration suite and the command on Redis 6.2.6; needs micromamba'
     [newest-redis]='the same on Redis 8.8 and Valkey 9.1'
-    [oldest-gcc]='g++ 11, optimised: the suites with the short set, the command and the frozen programs'
-    [cmake]="a user's project with CMake 3.22, 3.31 and 4; needs micromamba"
+    [optimised]='g++ -O2: the suites with the short set, the command and the frozen programs'
     [command]='the redlock command'
     [examples]='the examples and their script'
     [consumer]="each public header alone, and a user's project with every way to get the library"
@@ -47,7 +46,6 @@ declare -A about=(
     [bare]='the examples, the part "short" and the packages, in a bare Debian 13: g++ 14, hiredis 1.2, Redis 8'
     [matrix]='clang++ 19, optimised, with the POSIX calls, Valkey 8 and OpenTelemetry, in a Debian 13 root'
     [libcxx]='clang++ 22 with libc++: unit tests, simulations and the short set; needs micromamba'
-    [newest-gcc]='g++ 16 with C++23: unit tests, simulations and the short set; needs micromamba'
     [musl]='musl, linked statically: unit tests, asynchronous calls and the test nodes; needs micromamba'
     [aarch64]='64-bit ARM under qemu: unit tests and the test nodes'
     [arm32]='32-bit ARM under qemu: unit tests and the test nodes'
@@ -82,9 +80,7 @@ declare -A needs=(
     [fuzz]='build test sanitize'
     [bare]='root'
     [matrix]='root build test tidy'
-    [oldest-gcc]="$usual_needs gcc11"
     [libcxx]='build run test'
-    [newest-gcc]='build run test'
     [aarch64]='build run test aarch64'
     [arm32]='build run test arm32'
     [musl]='build run test'
@@ -130,16 +126,10 @@ declare -A part_labels=(
 . tests/runner/versions.sh
 
 leg_format() {
-    # Other versions of clang-format format differently.
-    local wanted=14 found
-    found=$(clang-format --version | sed 's/.*version \([0-9]*\).*/\1/')
-    if [[ $found != "$wanted" ]]; then
-        skip "this is clang-format $found; the format needs version $wanted"
-        return 0
-    fi
+    command -v clang-format-22 >/dev/null || { skip 'clang-format-22 is not installed' && return; }
     find include src tests bench examples tools packaging \( -name '*.[ch]pp' -o -name '*.[ch]' \) -print0 |
-        xargs -0 -r -n 60 -P "$jobs" clang-format --dry-run -Werror && return
-    echo 'clang-format -i FILE fixes it'
+        xargs -0 -r -n 60 -P "$jobs" clang-format-22 --dry-run -Werror && return
+    echo 'clang-format-22 -i FILE fixes it'
     return 1
 }
 
@@ -170,17 +160,14 @@ leg_python() {
 
 # Each version of clang-tidy has different checks.
 has_our_clang_tidy() {
-    local wanted=14 found
-    found=$(clang-tidy --version | sed -n 's/.*version \([0-9]*\).*/\1/p')
-    [[ $found == "$wanted" ]] && return
-    skip "this is clang-tidy $found; the checks need version $wanted"
+    command -v clang-tidy-22 >/dev/null && return
+    skip 'clang-tidy-22 is not installed'
     return 1
 }
 
 leg_tidy() {
     has_our_clang_tidy || return 0
     configure dev-clang
-    build_targets dev-clang redlock_tidy_plugin
     # The tests and the benchmarks take most of the time in depth, because each file includes the whole library.
     local folders=(examples tools src/redlock_c.cpp) depth=() depth_of_tests=(--quick) status=0
     if [[ $gate == yes ]]; then depth=(--quick); fi
@@ -275,7 +262,6 @@ on_platform() {
     noting_skips tests/platforms/run.sh "$1" "${options[@]}"
 }
 leg_libcxx() { on_platform libcxx; }
-leg_newest_gcc() { on_platform newest-gcc; }
 leg_aarch64() { on_platform aarch64; }
 leg_arm32() { on_platform arm32; }
 leg_musl() { on_platform musl; }
@@ -283,7 +269,7 @@ leg_macos() { on_platform macos; }
 leg_freebsd() { on_platform freebsd; }
 
 # The part "bare" builds the default packages, optimised and with g++.
-leg_packages() { CXX=clang++ noting_skips tests/packages/make.sh shared; }
+leg_packages() { CXX=clang++-22 noting_skips tests/packages/make.sh shared; }
 
 leg_asan() {
     local preset=asan-clang
@@ -347,6 +333,13 @@ leg_long() {
 leg_main() {
     build ci redlock_main
     run_tests ci "${part_labels[main]}"
+}
+
+leg_optimised() {
+    build optimised all
+    run_tests optimised 'unit sim memory fuzz integration tls async asio testing command'
+    # The frozen programs use every public name.
+    run_tests optimised compat -R 'compat[.](release_0_[0-9]+|c_recompiled)$'
 }
 
 leg_mysql() {

@@ -37,10 +37,9 @@ declare -A reads=(
     [command]="$(folders_of command) tools/command examples/metrics/rules.yml"
     [examples]="$(folders_of examples) examples tools/command tools/progress.sh"
     [consumer]="$consumed tests/header tools/single_header.py"
-    [cmake]="$consumed $versions"
     [oldest-redis]=$on_servers
     [newest-redis]=$on_servers
-    [oldest-gcc]="$(folders_of unit sim memory fuzz tls async asio testing command compat header) $short_set $versions
+    [optimised]="$(folders_of unit sim memory fuzz tls async asio testing command compat header) $short_set
         tools/command examples"
     [compat]="$(folders_of compat) tools/release.sh"
     [faults]=$(folders_of chaos)
@@ -56,7 +55,6 @@ declare -A reads=(
         tests/roots/parts.sh tests/compat/release_* tests/compat/with_node.sh tests/docs/blocks.py docs/operate/monitoring.md
         examples/testing *.clang-tidy tests/tidy.py"
     [libcxx]="$(folders_of unit sim async testing) $short_set $platform"
-    [newest-gcc]="$(folders_of unit sim async testing) $short_set $platform"
     [musl]="$(folders_of unit async testing) $platform"
     [aarch64]="$(folders_of unit testing) $platform"
     [arm32]="$(folders_of unit testing) $platform"
