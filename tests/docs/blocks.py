@@ -86,7 +86,9 @@ def missing_header(compiler, includes):
 
 
 def main():
-    compiler = (*sys.argv[1:], "-std=c++23", f"-I{ROOT}/include", "-DREDLOCK_COMPILED")
+    compiler = (*sys.argv[1:], "-std=c++23", f"-I{ROOT}/include", "-DREDLOCK_COMPILED",
+                # Debian 12's Asio does not detect that clang++ supports coroutines.
+                "-DASIO_HAS_CO_AWAIT=1", "-DASIO_HAS_STD_COROUTINE=1")
     # All blocks but whole programs share one source file, because parsing the headers takes longer than any block.
     includes, definitions, programs = [f"#include <{name}>" for name in HEADERS], [], [tour()]
     for path, line, marker, code in blocks():
