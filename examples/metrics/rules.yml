@@ -25,7 +25,6 @@ groups:
           summary: "{{ $labels.instance }} lost a lock while using it ({{ $labels.reason }})"
           description: Two holders may have worked at the same time. Check Redis and the ttl.
 
-      # This is only a warning, because leaders of 0.4 and older count the end of each term here.
       - alert: RedlockRenewLimitReached
         expr: |
           increase(redlock_losses_total{reason="renew_limit"}[5m]) > 0

@@ -6,7 +6,7 @@
 - The README's program for production is short.
 - A page outside the reference is short, starts with an example and ends with its limits.
 - No page names a commit, a seed, a rule or a test.
-- Only the pages for the API, the options and upgrading say since when something exists.
+- Only the page on upgrading says since when something exists.
 - The reference has every option, finding and event of the headers, and the page on monitoring has every alert.
 - A page, or a section of the README, that names a setting's variable says that the plain constructor reads none.
 - A paragraph that says that no call throws names Mutex, whose lock() does.
@@ -26,7 +26,7 @@ CONTRIBUTING_LINES_MAX = 60
 PROGRAM_LINES_MAX = 20
 INDEX = "docs/README.md"
 INTERNALS_INDEX = "docs/internals/README.md"
-WITH_HISTORY = {f"docs/reference/{name}.md" for name in ("api", "options", "upgrading")}
+UPGRADING = "docs/reference/upgrading.md"
 ALERTS, ALERTS_PAGE = "examples/metrics/rules.yml", "docs/operate/monitoring.md"
 VARIABLES_PAGE = "docs/reference/command.md"
 READS_NO_VARIABLE = re.compile(r"constructor[^.]*\sreads\s+(no\s+variable|none)")
@@ -80,7 +80,7 @@ def wrong_pages(texts):
     for path, text in pages.items():
         if f"]({path.removeprefix('docs/')})" not in texts[INDEX]:
             yield f"{path} is not in the index"
-        if path not in WITH_HISTORY and re.search(r"(since|before|version)\s+0\.\d", text, re.IGNORECASE):
+        if path != UPGRADING and re.search(r"(since|before|version)\s+0\.\d", text, re.IGNORECASE):
             yield f"{path} speaks of an earlier release"
         if not path.startswith("docs/reference/"):
             yield from wrong_form(path, text)
