@@ -4,6 +4,7 @@
 
 A row lists names in its first cell, in backticks. Under a heading that names a class, they are members of that class.
 Elsewhere they are relative to the namespace redlock. The page calls BasicLock by its alias Lock, and so on.
+The members of detail::ResultBase count as those of Result.
 
 Only names are compared, so overloads share a row. These need none: fields, member aliases, enumerators, destructors,
 assignments, overrides, defaulted and deleted functions, and what a class inherits without `using`.
@@ -24,7 +25,7 @@ INTERNAL = {"detail", "promise_type", "await_resume", "rebind_executor"}
 NOT_CALLED = re.compile(r"Async::Async$|Endpoints::Item|Failure::(set_|add_)|Lock::operator const bool&"
                         r"|LeaseClock::time_point::(reading|time_point)|Task::(take|operator co_await)|Token::Token"
                         r"|hiredis::FreeReply|cxx11::(Error|Result|Setting)::"
-                        r"|Options::defaults|make_error_code|testing::Node::Node")
+                        r"|Options::defaults|Result::Base|make_error_code|testing::Node::Node")
 NOT_INCLUDED = {"fence_errors.hpp"}
 
 COMMENT_OR_LITERAL = re.compile(r"""//[^\n]*|/\*.*?\*/|R"(\w*)\(.*?\)\1"|"(\\.|[^"\\])*"|(?<!\w)'(\\.|[^'\\])+'""",
@@ -113,6 +114,9 @@ def public_names(headers):
     for header, text in headers.items():
         for code in variants(text):
             for outermost, *path in declarations(code):
+                if path[:2] == ["detail", "ResultBase"]:
+                    path = path[1:]
+                path = ["Result" if name == "ResultBase" else name for name in path]
                 if outermost == "redlock" and INTERNAL.isdisjoint(path) and not NOT_CALLED.match("::".join(path)):
                     names.setdefault("::".join(path), set()).add(header)
     return names

@@ -8,7 +8,7 @@ import api
 
 HEADER = """
 #include "redlock/other.hpp"
-namespace redlock { inline namespace v0_5 {
+namespace redlock { inline namespace REDLOCK_ABI {
 template <class Transport, class Clock = Default<int>>
 class [[nodiscard]] BasicLock : public detail::Base {
     void hidden();
@@ -76,6 +76,11 @@ class Headers(unittest.TestCase):
     def test_a_nested_class_and_its_calls(self):
         self.assertEqual(problems(member="struct Part { Part(int a); void call(); };"),
                          [f"Lock::Part{name} of lock.hpp has no row" for name in ("", "::Part", "::call")])
+
+    def test_the_base_of_result(self):
+        code = "namespace detail { struct ResultBase { ResultBase(int a); void novel(); }; }"
+        self.assertEqual(problems(free=code),
+                         [f"Result{name} of lock.hpp has no row" for name in ("", "::Result", "::novel")])
 
     def test_a_new_header(self):
         self.assertEqual(api.problems_of({"lock.hpp": HEADER, "tls/lock.hpp": ""}, PAGE), ["tls/lock.hpp has no link"])
