@@ -17,6 +17,9 @@ if(PROJECT_IS_TOP_LEVEL
   set(CMAKE_CXX_COMPILER_LAUNCHER "${REDLOCK_CCACHE}")
 endif()
 
+set(CMAKE_C_STANDARD 23)
+set(CMAKE_C_EXTENSIONS OFF)
+
 # All our programs link this target to get the warnings and sanitizers.
 add_library(redlock_development INTERFACE)
 target_compile_options(
@@ -41,10 +44,6 @@ if(REDLOCK_SANITIZE)
   # Instrumented code makes g++ report false uninitialised variables. The other builds keep the warning.
   target_compile_options(redlock_development
                          INTERFACE $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
-  if(REDLOCK_SANITIZE MATCHES "undefined")
-    # clang++ 14 cannot compile coroutines with the `function` check. g++ has no such check.
-    target_compile_options(redlock_development INTERFACE $<$<COMPILE_LANG_AND_ID:CXX,Clang>:-fno-sanitize=function>)
-  endif()
 endif()
 
 # The libraries copy the flags. If they linked the target, we would have to export that too.
@@ -105,16 +104,10 @@ function(redlock_use_libpq program)
   endif()
 endfunction()
 
-# redlock_use_asio(<program>): links Asio, and Boost.Asio if it is installed. Neither detects that clang++ before 16
-# supports coroutines, so we define the macros for them.
+# redlock_use_asio(<program>): links Asio, and Boost.Asio if it is installed.
 function(redlock_use_asio program)
   target_link_libraries(${program} PRIVATE redlock::asio)
   if(TARGET redlock::boost_asio)
     target_link_libraries(${program} PRIVATE redlock::boost_asio)
-  endif()
-  if(CMAKE_CXX_COMPILER_ID MATCHES "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
-    foreach(prefix IN ITEMS ASIO BOOST_ASIO)
-      target_compile_definitions(${program} PRIVATE ${prefix}_HAS_CO_AWAIT=1 ${prefix}_HAS_STD_COROUTINE=1)
-    endforeach()
   endif()
 endfunction()
