@@ -5,7 +5,7 @@
 # docs/operate/nodes.md there.
 #
 #   docker compose up --detach --wait
-#   REDIS_IMAGE=valkey/valkey:8 docker compose up --detach --wait
+#   REDIS_IMAGE=valkey/valkey:9 docker compose up --detach --wait
 name: redlock
 
 x-node: &node
@@ -54,7 +54,7 @@ services:
   #   build/examples/metrics URI,URI,... 0.0.0.0:9469
   #   docker compose --profile metrics up --detach, then http://127.0.0.1:3000
   prometheus:
-    image: prom/prometheus:v3.5.0
+    image: prom/prometheus:v3.17.0
     profiles: [metrics]
     ports: ["127.0.0.1:9090:9090"]
     extra_hosts: ["host.docker.internal:host-gateway"]
@@ -62,7 +62,7 @@ services:
       - ./examples/metrics/prometheus.yml:/etc/prometheus/prometheus.yml:ro
       - ./examples/metrics/rules.yml:/etc/prometheus/rules.yml:ro
   grafana:
-    image: grafana/grafana:12.1.1
+    image: grafana/grafana:13.3.1
     profiles: [metrics]
     ports: ["127.0.0.1:3000:3000"]
     environment:

@@ -22,35 +22,26 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        include:
-          - name: ubuntu-22.04
-            container: ubuntu:22.04
-          - name: ubuntu-24.04
-          - name: debian-12
-            container: debian:12
-          - name: debian-13
-            container: debian:13
-    name: ${{ matrix.name }}
+        container: ["debian:12", "debian:13", "ubuntu:26.04"] # earlier releases of Ubuntu have no clang 22
+    name: ${{ matrix.container }}
     runs-on: ubuntu-24.04
     container: ${{ matrix.container }}
     timeout-minutes: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 90 || 300 }}
     steps:
       # Without git the checkout is a tarball, which has no history.
-      - if: matrix.container
-        run: |
+      - run: |
           apt-get update -q
-          apt-get install -q -y --no-install-recommends ca-certificates git
+          apt-get install -q -y --no-install-recommends bzip2 ca-certificates git
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
-          fetch-depth: 0 # tests/compat builds earlier releases, and clang-tidy reads only newer tests
-      - if: github.event_name == 'push' || github.event_name == 'pull_request'
-        run: .ci/run
-      # Several parts of --all need micromamba. They bring their own compilers and servers, so one job is enough.
-      - if: matrix.name == 'debian-12' && (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch')
-        uses: mamba-org/setup-micromamba@v2
+          fetch-depth: 0 # tests/compat builds the last release, and clang-tidy reads only newer tests
+      # With it, .ci/run gets GCC 16 and CMake 4.4 if apt lacks them, and --all gets other servers and compilers.
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
+      - if: github.event_name == 'push' || github.event_name == 'pull_request'
+        run: .ci/run
       - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
         run: .ci/run --all
 
@@ -60,20 +51,31 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v4
-      - run: sudo .ci/run --leg network
+      - uses: actions/checkout@v7
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+      - run: sudo env "PATH=$PATH" .ci/run --leg network
       - run: test ! -s build/skipped
 
   # If it fails, add the lines of its artifact to tests/findings.txt.
   search:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
+    container: debian:13 # which has clang 22
     timeout-minutes: 150
     steps:
-      - uses: actions/checkout@v4
+      - run: |
+          apt-get update -q
+          apt-get install -q -y --no-install-recommends bzip2 ca-certificates git
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v7
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
       - run: .ci/run --search
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: findings
           path: tests/findings.txt
@@ -83,10 +85,11 @@ jobs:
     runs-on: macos-26
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v4
-      - run: brew install asio googletest hiredis ninja openssl@3 redis
+      - uses: actions/checkout@v7
+      - run: brew install asio cmake googletest hiredis llvm@22 ninja openssl@3 redis
       - run: >-
           cmake -B build -G Ninja -DCMAKE_BUILD_TYPE=Debug -DCMAKE_PREFIX_PATH="$(brew --prefix)"
+          -DCMAKE_C_COMPILER="$(brew --prefix llvm@22)/bin/clang" -DCMAKE_CXX_COMPILER="$(brew --prefix llvm@22)/bin/clang++"
           -DREDLOCK_TLS=ON -DREDLOCK_BUILD_COMPILED=ON -DREDLOCK_UNITY=ON -DREDLOCK_BUILD_BENCH=OFF
       - run: cmake --build build --target redlock_header_tests redlock_unit_tests example_testing_googletest example_hello
       - run: ctest --test-dir build -j 3 --no-tests=error --output-on-failure -R '^(unit[.]|examples.testing.googletest$)' -LE '^long$'
