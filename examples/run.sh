@@ -22,7 +22,8 @@
 #                         docker compose if a Docker engine answers and the ports are free
 #   --no-setup            install nothing
 #
-# The first run takes up to a minute on two cores to install and build. Later runs start at once.
+# The first run takes about a minute on two cores to install and build. Later runs start at once.
+# It needs GCC 16, or clang 22 as $CXX. tools/toolchain.sh gets GCC 16 from apt, or with micromamba from conda-forge.
 # The programs are built in build/examples/examples; each says how to run it by hand. If the checkout is not
 # writable, they are rebuilt in a temporary directory on every run. They are not optimized, unless you set
 # CXXFLAGS=-O2. The build also uses $CXX, $LDFLAGS, $CMAKE_PREFIX_PATH and pkg-config.
@@ -228,6 +229,13 @@ install_missing() {
     "$root/tools/setup.sh" "$@" || exit
 }
 
+choose_compiler() {
+    local options=() commands
+    [[ $setup == yes ]] || options=(--no-setup)
+    commands=$("$root/tools/toolchain.sh" "${options[@]}" c++) || exit
+    eval "$commands"
+}
+
 # The checkout may belong to another user, or be on a read-only file system.
 choose_build_directory() {
     if mkdir -p -- "$build" 2>/dev/null && [[ -w $build ]]; then return; fi
@@ -241,8 +249,9 @@ choose_build_directory() {
 prepare() {
     local groups=(examples)
     [[ $where != local || -n $(find_server) ]] || groups+=(run)
+    choose_compiler
     [[ -d $build/objects ]] ||
-        say 'the first run installs what is missing and builds, which takes up to a minute on two cores'
+        say 'the first run installs what is missing and builds, which takes about a minute on two cores'
     install_missing "${groups[@]}"
     choose_build_directory
     "$root/examples/run/build.sh" "$build" "$example" || exit

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Builds the tests with g++ and runs them, on Debian or Ubuntu. Installs missing packages first.
+# It needs GCC 16 and CMake 4.4. tools/toolchain.sh gets them from apt, or with micromamba from conda-forge.
 #
 #   tests/run.sh                  unit tests, simulations, and integration tests on private Redis servers
 #   tests/run.sh --gate           what CI runs for each change: the linters, the sanitizers and most tests
@@ -25,6 +26,7 @@ set -euo pipefail
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/.."
 fuzz_seconds=60
 chaos_seconds=60
+declare -A needs=()
 
 # shellcheck source=tests/runner/build.sh
 . tests/runner/build.sh
@@ -80,7 +82,7 @@ usage() {
     describe 'The parts of --all' "${all_legs[@]}"
     describe 'The parts that --long adds' "${long_legs[@]}"
     describe 'The parts of --search' "${search_legs[@]}"
-    describe 'Other parts' asan suites tests short
+    describe 'Other parts' asan suites tests
     printf '\nThe parts of --gate: %s\n' "${gate_legs[*]}"
 }
 
@@ -166,7 +168,7 @@ elif [[ $all == yes || $search == yes ]]; then
     [[ $search == no ]] || legs+=("${search_legs[@]}")
 elif [[ $gate == yes ]]; then
     legs=("${gate_legs[@]}")
-    echo 'With empty caches, this takes up to 25 minutes on two cores.'
+    echo 'With empty caches, this takes up to 20 minutes on two cores.'
 else
     legs=(tests)
     counts=no
@@ -205,12 +207,20 @@ legs=("${missing[@]}")
 
 # --- running the parts ----------------------------------------------------------------------------------
 
-if [[ $setup == yes && ${#legs[@]} -gt 0 ]]; then
-    groups=()
-    for leg in "${legs[@]}"; do read -r -a groups <<<"${groups[*]} ${needs[$leg]:-$usual_needs}"; done
-    [[ ${#legs[@]} -eq 1 ]] || groups+=(cache)
-    tools/setup.sh "${groups[@]}"
-fi
+# use_toolchain <tool>...
+use_toolchain() {
+    local options=() commands
+    [[ $setup == yes ]] || options=(--no-setup)
+    commands=$(tools/toolchain.sh "${options[@]}" "$@")
+    eval "$commands"
+}
+
+groups=()
+for leg in "${legs[@]}"; do read -r -a groups <<<"${groups[*]} ${needs[$leg]:-${usual_needs:-}}"; done
+[[ ${#legs[@]} -le 1 ]] || groups+=(cache)
+[[ " ${groups[*]} " != *' build '* ]] || use_toolchain g++ cmake
+[[ $setup == no || ${#legs[@]} -eq 0 ]] || tools/setup.sh "${groups[@]}"
+[[ " ${groups[*]} " != *' build '* ]] || use_toolchain clang # which the setup may just have installed
 
 # Keep the checkout's path out of ccache's hash, so that checkouts share their results.
 export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1

@@ -28,7 +28,7 @@ fi
 
 has_header() {
     local compiler
-    compiler=$(command -v g++ || command -v clang++) || return 1
+    compiler=$(command -v g++ || command -v -- "${CXX:-}") || return 1
     printf '#include <%s>\n' "$1" | "$compiler" -E -x c++ - >/dev/null 2>&1
 }
 
@@ -61,6 +61,7 @@ present() {
     python:*) has_python_module "${1#python:}" ;;
     sanitizer:*) has_sanitizer "${1#sanitizer:}" ;;
     postgres:*) has_postgres_program "${1#postgres:}" ;;
+    never) false ;;
     *) say "packages.txt: unknown probe $1" && exit 2 ;;
     esac
 }
@@ -179,10 +180,13 @@ disable_new_service() {
 
 # --- installing -----------------------------------------------------------------------------------------
 
+# has_candidate <package>[>=<version>]
 has_candidate() {
-    local known # read it all first: grep -q would close the pipe and make it fail
-    known=$(apt-cache policy "$1" 2>/dev/null)
-    grep -q '^  Candidate: [^(]' <<<"$known"
+    local name=${1%>=*} version
+    # apt takes an unknown name for a regular expression, so g++-16 would match clang-16.
+    version=$(LC_ALL=C apt-cache policy "$name" 2>/dev/null |
+        awk -v title="$name:" '/^[^ ]/ { is_ours = $0 == title } is_ours && $1 == "Candidate:" { print $2 }')
+    [[ $version == [0-9]* ]] && { [[ $1 == "$name" ]] || dpkg --compare-versions "$version" ge "${1#*>=}"; }
 }
 
 # Turns the missing lines into the packages to install, if the distribution has them.
@@ -192,7 +196,7 @@ choose_packages() {
         chosen=
         for name in $names; do
             if has_candidate "$name"; then
-                chosen=$name
+                chosen=${name%>=*}
                 break
             fi
         done

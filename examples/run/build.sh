@@ -22,10 +22,10 @@ split() {
     read -d '' -a "$1" <<<"$2" || true
 }
 
-compiler=("${CXX:-$(command -v c++ || command -v g++ || command -v clang++ || echo g++)}")
+compiler=("${CXX:-$(command -v g++ || echo g++)}")
 command -v -- "${compiler[0]}" >/dev/null || split compiler "${compiler[0]}" # such as "ccache g++"
 version=$("${compiler[@]}" --version 2>/dev/null) || {
-    say "the compiler '${compiler[*]}' does not run; install g++, or set \$CXX"
+    say "the compiler '${compiler[*]}' does not run; install GCC 16, or set \$CXX"
     exit 1
 }
 split cxxflags "${CXXFLAGS:-}"

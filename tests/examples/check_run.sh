@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Checks examples/run.sh when it runs twice at once, cannot write to its checkout or is killed with -9, and
 # when Docker fails, and what it installs:  check_run.sh QUICKSTART CRON
-# The arguments are the built programs. Stub scripts replace build.sh, setup.sh and docker, to show how run.sh
-# uses them. check_build.sh checks build.sh.
+# The arguments are the built programs. Stub scripts replace build.sh, setup.sh, toolchain.sh and docker, to show how
+# run.sh uses them. check_build.sh checks build.sh.
 set -euo pipefail
 
 source_dir=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")/../.." && pwd)
@@ -35,9 +35,14 @@ cp -- "$(command -v "built-$2")" "$1/examples/new$$"
 mv -- "$1/examples/new$$" "$1/examples/$2"
 EOF
 printf '#!/bin/sh\necho "setup.sh $*"\n' >"$directory/checkout/tools/setup.sh"
+cat >"$directory/checkout/tools/toolchain.sh" <<'EOF'
+#!/bin/sh
+[ -z "$TOO_OLD" ] || exit 1
+echo "echo toolchain.sh $*"
+EOF
 # A Docker engine that answers, but cannot start anything.
 printf '#!/bin/sh\ncase " $* " in *" up "*) echo no ports; exit 1 ;; esac\n' >"$directory/bin/docker"
-chmod 755 "$directory" "$directory"/bin/* "$directory/checkout/tools/setup.sh"
+chmod 755 "$directory" "$directory"/bin/* "$directory"/checkout/tools/{setup,toolchain}.sh
 chmod 1777 "$directory/tmp"
 export PATH=$directory/bin:$PATH TMPDIR=$directory/tmp
 run=$directory/checkout/examples/run.sh
@@ -65,6 +70,11 @@ expect_setup examples --nodes "unix://$directory/none.sock"
 ln -s -- "$directory/bin/docker" "$directory/serverless"
 expect_setup examples --docker
 expect_setup 'examples run' --local
+
+grep -qx 'toolchain.sh c++' "$directory/setup.log" || fail 'it does not use the compiler that toolchain.sh chooses'
+grep -qx 'toolchain.sh --no-setup c++' "$directory/first.log" || fail 'with --no-setup, it may install a compiler'
+TOO_OLD=yes "$run" quickstart --local >"$directory/old.log" 2>&1 && fail 'it goes on without a compiler'
+[[ ! -s $directory/old.log ]] || fail 'without a compiler, it installs or says something'
 
 # Run in another user's checkout. Root can write anywhere, so root runs the script as another user.
 as_user=()

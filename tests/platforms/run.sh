@@ -9,6 +9,8 @@
 set -euo pipefail
 
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/../.."
+# shellcheck source=tools/conda.sh
+. tools/conda.sh
 # shellcheck source=tests/roots/parts.sh
 . tests/roots/parts.sh
 # shellcheck source=tests/runner/build.sh
@@ -23,7 +25,7 @@ if ! grep -qxF -- "$platform" <<<"$platforms" || [[ ! $options =~ ^(--(no-setup|
     echo "usage: $0 PLATFORM [--no-setup] [--build-only]; the platforms are: $(xargs <<<"$platforms")" >&2
     exit 2
 fi
-cache=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/platforms
+cache=$conda_cache/platforms
 prefix=$cache/$platform # its compilers, hiredis and GoogleTest
 folder=build/platforms/$platform
 optimization=-O1
@@ -72,17 +74,11 @@ download() {
 # conda <package=version>...: installs the packages from conda-forge once, and sets $conda to their folder.
 conda() {
     conda=$cache/${1/=/-}
-    alone install_from_conda "$@"
-}
-
-install_from_conda() {
-    [[ $(cat -- "$conda/redlock-packages" 2>/dev/null) != "$*" ]] || return 0
+    ! conda_has "$conda" "$@" || return 0
     command -v micromamba >/dev/null || skip "$1 comes from conda-forge, which needs micromamba"
     may_download "$1"
     echo "installing $* in $conda"
-    rm -rf -- "$conda"
-    micromamba create -q -y -p "$conda" --override-channels -c conda-forge "$@" || skip "cannot install $1, see above"
-    echo "$*" >"$conda/redlock-packages"
+    conda_install "$conda" "$@" || skip "cannot install $1, see above"
 }
 
 # cmake_for_platform <source> <build folder> [argument...]
@@ -151,7 +147,7 @@ run_suites() {
 # Compiles each header that needs another library, and links them. Only the headers of those libraries are here.
 link_optional_headers() {
     local names=(tls asio boost_asio prometheus opentelemetry) name objects=()
-    conda asio=1.36.0 libboost-headers=1.90.0 openssl=3.6 prometheus-cpp=1.3.0 libopentelemetry-cpp-headers=1.27.0
+    conda asio=1.36.0 libboost-headers=1.91.0 openssl=3.6 prometheus-cpp=1.3.0 libopentelemetry-cpp-headers=1.27.0
     echo "compiling the optional headers: ${names[*]}"
     for name in "${names[@]}"; do
         echo "#include <redlock/$name.hpp>" >"$folder/$name.cpp"

@@ -5,35 +5,12 @@
 #   cc, cxx    the commands, with their flags
 #   system     the arguments that describe the platform to CMake
 
-# native <package=version>...: a compiler from conda-forge for this machine.
-native() {
-    conda "$@" sysroot_linux-64=2.34
-    system=("-DCMAKE_BUILD_RPATH=$conda/lib")
-}
-
-# Debian has libc++ too, but installing one version of it removes the others.
 toolchain_libcxx() {
-    native clangxx=22.1.0 libcxx-devel=22.1.0
-    cc=("$conda/bin/clang")
-    cxx=("$conda/bin/clang++" -stdlib=libc++ -D_LIBCPP_HARDENING_MODE=_LIBCPP_HARDENING_MODE_EXTENSIVE)
+    cc=(clang-22)
+    cxx=(clang++-22 -stdlib=libc++ -D_LIBCPP_HARDENING_MODE=_LIBCPP_HARDENING_MODE_EXTENSIVE)
+    system=()
+    "${cxx[@]}" -E -x c++ - <<<'#include <version>' >/dev/null 2>&1 || skip 'libc++-22-dev is not installed'
 }
-
-# emulated <triplet> <processor>: Debian's cross compiler, with qemu-user to run the programs.
-emulated() {
-    local program
-    for program in "$1-g++" "qemu-$2"; do
-        command -v "$program" >/dev/null || skip "$program is not installed"
-    done
-    cc=("$1-gcc")
-    cxx=("$1-g++" -Wno-psabi) # notes about g++ 7
-    system=(-DCMAKE_SYSTEM_NAME=Linux "-DCMAKE_SYSTEM_PROCESSOR=$2" "-DCMAKE_CROSSCOMPILING_EMULATOR=qemu-$2")
-    export QEMU_LD_PREFIX=/usr/$1
-}
-
-toolchain_aarch64() { emulated aarch64-linux-gnu aarch64; }
-
-# Besides its pointers, time_t has 32 bits, long double has 64, and char is unsigned.
-toolchain_arm32() { emulated arm-linux-gnueabihf arm; }
 
 # zig <target> <system name>: clang++ 20 with libc++ and the headers of many systems.
 zig() {
@@ -53,6 +30,20 @@ toolchain_musl() {
     # zig would give each thread megabytes of stack. With other linkers, as on Alpine, musl gives it 128 KiB.
     system+=("-DCMAKE_EXE_LINKER_FLAGS=-static -Wl,-z,stack-size=131072" -DCMAKE_CROSSCOMPILING_EMULATOR=env)
 }
+
+# emulated <target> <processor>: qemu-user runs the programs, with Debian's glibc for that processor.
+emulated() {
+    command -v "qemu-$2" >/dev/null || skip "qemu-$2 is not installed"
+    [[ -e /usr/$1/lib/libc.so.6 ]] || skip "the C library for $1 is not installed"
+    zig "$1.2.36" Linux # the glibc of Debian 12
+    system+=("-DCMAKE_SYSTEM_PROCESSOR=$2" "-DCMAKE_CROSSCOMPILING_EMULATOR=qemu-$2")
+    export QEMU_LD_PREFIX=/usr/$1
+}
+
+toolchain_aarch64() { emulated aarch64-linux-gnu aarch64; }
+
+# Besides its pointers, time_t has 32 bits, long double has 64, and char is unsigned.
+toolchain_arm32() { emulated arm-linux-gnueabihf arm; }
 
 toolchain_macos() {
     zig aarch64-macos Darwin

@@ -3,50 +3,48 @@
 # Does what a newcomer does, in a Debian that has only a shell, apt and this checkout. This reveals any
 # package that is missing from tools/packages.txt.
 #
-#   tests/roots/bare.sh 12|13 [--ccache] [examples] [tests] [short] [packages]
+#   tests/roots/bare.sh [12|13] NAME...
 #
-#   --ccache    all but "examples" reuse what earlier runs compiled, so their times are not a newcomer's. A missing
-#               package still fails them. The cache is in ${XDG_CACHE_HOME:-~/.cache}/redlock
 #   examples    ./examples/run.sh, which must install once, and neither install nor compile when it runs again
-#   tests       ./tests/run.sh, and then the slow tests and the strict warnings, which differ between versions of g++
-#   short       the part "short" of that script, and the strict warnings
-#   packages    builds the Debian packages, installs them, and uses them
+#   tests       ./tests/run.sh
+#   readme      the README's commands for the first lock and for installing
+#   packages    installs and uses the Debian packages that tests/packages/make.sh has built on this machine
 #
-# Without a name, it runs all but "short". It prints how long each takes, or "skipped: <why>" if no root can be
-# created.
+# The default is this machine's release, which "packages" needs. For the other names, the root also gets this
+# machine's micromamba and certificates. It prints how long each takes, or "skipped: <why>" if it cannot run here.
 set -euo pipefail
 
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/../.."
 # shellcheck source=tests/roots/parts.sh
 . tests/roots/parts.sh
 
-become_root "$PWD/tests/roots/bare.sh" "$@"
-debian=${1:-}
-release_name "$debian" >/dev/null || {
-    sed -n '6s/^# *//p' "${BASH_SOURCE[0]}" >&2
-    exit 2
+MICROMAMBA=${MICROMAMBA:-$(command -v micromamba || true)} # sudo has another PATH
+become_root env "MICROMAMBA=$MICROMAMBA" "$PWD/tests/roots/bare.sh" "$@"
+# shellcheck disable=SC1091  # not a file of ours
+debian=$(. /etc/os-release && echo "${VERSION_ID:-}")
+if release_name "${1:-}" >/dev/null; then debian=$1 && shift; fi
+
+# readme_commands <heading>: prints the section's block of commands, for a root that has no sudo and no terminal.
+readme_commands() {
+    echo 'set -ex; export DEBIAN_FRONTEND=noninteractive'
+    sed -n "/^## $1/,\$p" README.md | sed -n '/^sudo /,/^```/p' | sed '/^```/,$d; s/sudo //g; s/apt-get install/& -qy/; s/ && /; /g'
 }
-shift
-if [[ ${1:-} == --ccache ]]; then
-    compiler_cache=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/ccache-bare-$debian
-    shift
-fi
-[[ $# -gt 0 ]] || set -- examples tests packages
 
 declare -A commands=(
     [examples]='./examples/run.sh'
     [tests]='./tests/run.sh'
-    [short]='./tests/run.sh --leg short && cmake --build build/ci --target redlock_strict_warnings'
-    [packages]='tools/setup.sh build packages && tests/packages/make.sh && tests/packages/use.sh build/packages'
+    [readme]="the README's commands"
+    [packages]='tests/packages/use.sh build/packages'
 )
-for name in "$@"; do
+for name in "${@:-none}"; do
     if [[ -z ${commands[$name]:-} ]]; then
-        printf 'unknown name "%s"; choose from: examples tests short packages\n' "$name" >&2
+        sed -n '6,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}" >&2
         exit 2
     fi
 done
 
 reason=$(why_no_roots)
+[[ -n $reason || $* == packages || -n $MICROMAMBA ]] || reason='GCC 16 comes from conda-forge, which needs micromamba'
 if [[ -n $reason ]]; then
     printf 'skipped: %s\n' "$reason"
     exit 0
@@ -82,7 +80,7 @@ check_examples() {
     local expected built
     expected=$(count_installs)
     # An earlier part may have installed everything.
-    [[ -e $folder/root/usr/bin/g++ && -e $folder/root/usr/bin/redis-server ]] || expected=$((expected + 1))
+    [[ -e $folder/root/usr/include/hiredis && -e $folder/root/usr/bin/redis-server ]] || expected=$((expected + 1))
     run_part examples 2>&1 | watch_for_tour
     [[ -s $folder/tour-began ]] || fail 'the tour did not begin'
     times+=("Debian $debian, examples: the tour began after $(<"$folder/tour-began") s")
@@ -95,12 +93,20 @@ check_examples() {
     [[ $(list_built) == "$built" ]] || fail 'the second run built something'
 }
 
-check_tests() {
-    local began=$SECONDS
-    run_part tests
-    times+=("Debian $debian, tests: ./tests/run.sh took $((SECONDS - began)) s")
-    in_root "$folder/root" bash -c 'cd /redlock && cmake --build build/ci --target redlock_strict_warnings &&
-        . tests/runner/build.sh && run_tests ci "sim-slow integration-slow" && run_tests ci sim -R _deep_'
+# The root shares this machine's network, so the README's server gets a port that is free.
+check_readme() {
+    local port
+    port=$(python3 -c 'import socket; print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])')
+    sed "s/:6379/:$port/" examples/hello.cpp >"$folder/root/redlock/app.cpp"
+    in_root "$folder/root" bash -c "cd /redlock; $(readme_commands 'Your first lock' | sed "s/^redis-server/& --port $port/")"
+    in_root "$folder/root" bash -c "cd /redlock; $(readme_commands Install)"
+    in_root "$folder/root" /usr/local/bin/redlock --version
+}
+
+# Debian has no micromamba, so a newcomer downloads it.
+add_micromamba() {
+    install -- "$MICROMAMBA" "$folder/root/usr/bin/micromamba"
+    install -D -m 644 -- "${SSL_CERT_FILE:-/etc/ssl/certs/ca-certificates.crt}" "$folder/root/etc/ssl/certs/ca-certificates.crt"
 }
 
 times=()
@@ -108,12 +114,12 @@ for name in "$@"; do
     # Each part starts from a fresh checkout, but keeps the packages that earlier parts installed.
     rm -rf -- "$folder/root/redlock"
     copy_checkout "$folder/root/redlock"
-    if [[ -n ${compiler_cache:-} && $name != examples ]]; then in_root "$folder/root" /redlock/tools/setup.sh cache; fi
+    if [[ $name == packages ]]; then cp --parents -- build/packages/*.deb "$folder/root/redlock"; else add_micromamba; fi
     printf '\n--- Debian %s: %s\n' "$debian" "${commands[$name]}"
     began=$SECONDS
     case $name in
     examples) check_examples ;;
-    tests) check_tests ;;
+    readme) check_readme ;;
     *) run_part "$name" ;;
     esac
     times+=("Debian $debian, $name: $((SECONDS - began)) s")

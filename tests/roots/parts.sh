@@ -3,7 +3,7 @@
 # Helpers for Debian roots: folders that contain another system. mmdebstrap creates them, and only root can
 # enter them. Scripts source this file.
 
-# become_root <this script> [argument...]: runs it again as root, if sudo needs no password.
+# become_root <command...>: runs this script again as root, if sudo needs no password.
 become_root() {
     if [[ $EUID -ne 0 ]] && sudo -n true 2>/dev/null; then exec sudo -n -- "$@"; fi
 }
@@ -39,15 +39,14 @@ release_name() {
 # too, and nothing stays mounted.
 apart() { setpriv --pdeathsig KILL -- unshare --mount --mount-proc --pid --fork --kill-child -- "$@"; }
 
-# make_root <12 or 13> <folder> [package...]: installs the essential packages, apt, and the given ones.
+# make_root <12 or 13> <folder>: installs the essential packages and apt.
 make_root() {
-    local release folder=$2 archive proxy='' packages=()
+    local release folder=$2 archive proxy=''
     release=$(release_name "$1")
     archive=$(debian_archive)
     eval "$(apt-config shell proxy Acquire::http::Proxy)"
-    [[ $# -eq 2 ]] || packages=("--include=$(IFS=, && echo "${*:3}")")
     proxy=${proxy:-${http_proxy:-}}
-    http_proxy=$proxy apart timeout 900 mmdebstrap --variant=apt "${packages[@]}" "$release" "$folder" "deb $archive $release main" || return
+    http_proxy=$proxy apart timeout 900 mmdebstrap --variant=apt "$release" "$folder" "deb $archive $release main" || return
     printf '127.0.0.1 localhost\n::1 localhost\n' >"$folder/etc/hosts"
     if [[ -n $proxy ]]; then
         printf 'Acquire::http::Proxy "%s";\n' "$proxy" >"$folder/etc/apt/apt.conf.d/99proxy"
@@ -55,22 +54,17 @@ make_root() {
 }
 
 # in_root <folder> <command...>: runs the command there as root, with this machine's network but not its
-# environment. If $compiler_cache is set, that folder of this machine is ccache's folder there.
+# environment.
 in_root() {
     # shellcheck disable=SC2016  # for the inner shell to expand
     apart bash -ec '
-        root=$1 cache=$2
-        shift 2
+        root=$1
+        shift
         mount --bind "$root" "$root"
-        if [[ -n $cache ]]; then
-            mkdir -p -- "$cache" "$root/root/.cache/ccache"
-            mount --bind "$cache" "$root/root/.cache/ccache"
-        fi
         mount -t proc proc "$root/proc"
         mount --rbind /dev "$root/dev"
         mount -t tmpfs -o mode=1777 tmpfs "$root/tmp"
-        exec env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LC_ALL=C.UTF-8 chroot "$root" "$@"' \
-        in_root "$1" "${compiler_cache:-}" "${@:2}"
+        exec env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LC_ALL=C.UTF-8 chroot "$root" "$@"' in_root "$@"
 }
 
 # copy_checkout <folder>: copies this checkout without its history and build output.

@@ -6,8 +6,8 @@ source_dir=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")/../.." && pwd)
 directory=$(mktemp -d)
 trap 'rm -rf -- "$directory"' EXIT
 mkdir -- "$directory/my repository"
-(cd -- "$source_dir" && cp -R --parents -- .gitignore tests/run.sh tests/runner tests/integration/short_set.txt tools/release.sh \
-    "$directory/my repository")
+(cd -- "$source_dir" && cp -R --parents -- .gitignore tests/run.sh tests/runner tests/integration/short_set.txt \
+    tools/*.sh "$directory/my repository")
 cd -- "$directory/my repository" || exit 1
 
 # Neither the caller's repository nor the caller's settings may be used.

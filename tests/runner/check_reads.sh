@@ -34,7 +34,7 @@ repeats() {
 }
 repeats tests/integration/late_test.cpp 'main oldest-redis newest-redis asan-ubsan tsan-clang'
 repeats tests/integration/basics_test.cpp \
-    'main oldest-redis newest-redis optimised asan-ubsan tsan-clang bare matrix libcxx'
+    'main oldest-redis newest-redis asan-ubsan tsan-clang optimised matrix libcxx'
 repeats tests/chaos/judge.cpp 'faults network'
 repeats tests/model/will.hpp 'model'
 repeats README.md 'manual'

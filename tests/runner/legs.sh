@@ -6,7 +6,7 @@
 gate_legs=(format shell python asan tsan-clang tidy suites)
 # The parts that mostly wait come early, and those that run in the background meanwhile come last.
 all_legs=(format shell python site compile docs runner bench faults network compat main oldest-redis newest-redis command
-    examples manual unit sim consumer optimised asan-ubsan tsan-clang packages bare matrix model tidy mysql macos
+    examples manual unit sim consumer asan-ubsan tsan-clang packages bare model tidy mysql optimised matrix macos
     freebsd libcxx musl aarch64 arm32)
 # Unless a release is due, --all runs these only after a change to the files that reads.sh lists as "systems".
 system_legs=(macos freebsd musl aarch64 arm32)
@@ -15,7 +15,7 @@ search_legs=(seeds fuzz chaos mutants boundary)
 # These only compute and have no deadlines, and the others often leave a processor idle.
 background_legs=(model tidy macos freebsd)
 # These only build in the background, because their tests have deadlines.
-prebuilt_legs=(libcxx musl aarch64 arm32)
+prebuilt_legs=(optimised matrix libcxx musl aarch64 arm32)
 declare -A about=(
     [format]='clang-format on the C and C++ files'
     [shell]='shellcheck on the shell scripts'
@@ -36,19 +36,19 @@ declare -A about=(
     [command]='the redlock command'
     [examples]='the examples and their script'
     [consumer]="each public header alone, and a user's project with every way to get the library"
-    [compat]='the programs and clients of all releases'
+    [compat]='the programs and the client of the last release, and stored data'
     [faults]='real nodes and clients under fixed faults and rolling restarts'
     [network]='resets, lost packets and stalls between hosts in network namespaces; needs root'
     [mysql]='the fence for MySQL and MariaDB, on MariaDB; MYSQL_SERVER names another server program'
     [asan-ubsan]='AddressSanitizer and UndefinedBehaviorSanitizer'
     [tsan-clang]='ThreadSanitizer with clang++'
     [packages]='the Debian packages, the vcpkg port and the Conan recipe'
-    [bare]='the examples, the part "short" and the packages, in a bare Debian 13: g++ 14, hiredis 1.2, Redis 8'
-    [matrix]='clang++ 19, optimised, with the POSIX calls, Valkey 8 and OpenTelemetry, in a Debian 13 root'
-    [libcxx]='clang++ 22 with libc++: unit tests, simulations and the short set; needs micromamba'
+    [bare]='builds the Debian packages, and installs and uses them in a bare Debian; needs root'
+    [matrix]='clang++ with the POSIX calls: unit tests and the short set; OpenTelemetry and Catch2 3; needs micromamba'
+    [libcxx]='clang++ 22 with libc++: unit tests, simulations and the short set'
     [musl]='musl, linked statically: unit tests, asynchronous calls and the test nodes; needs micromamba'
-    [aarch64]='64-bit ARM under qemu: unit tests and the test nodes'
-    [arm32]='32-bit ARM under qemu: unit tests and the test nodes'
+    [aarch64]='64-bit ARM under qemu: unit tests and the test nodes; needs micromamba'
+    [arm32]='32-bit ARM under qemu: unit tests and the test nodes; needs micromamba'
     [macos]='compiles and links for macOS on ARM; needs micromamba'
     [freebsd]='compiles and links for FreeBSD; needs micromamba'
     [model]='explores and proves the models of fencing tokens, readers and permits'
@@ -63,7 +63,6 @@ declare -A about=(
     [asan]='AddressSanitizer on the unit tests and TLS'
     [suites]='g++: simulations, memory, the command, the documents, frozen programs, the last release, find_package'
     [tests]='g++: unit tests, simulations and integration tests'
-    [short]='the same, with the short set of integration tests'
 )
 # The groups in tools/packages.txt that each part needs, if it does not need the usual ones.
 usual_needs='build run test headers servers main'
@@ -78,9 +77,9 @@ declare -A needs=(
     [tsan-clang]='build run test headers servers sanitize'
     [sim]='build run test sanitize'
     [fuzz]='build test sanitize'
-    [bare]='root'
-    [matrix]='root build test tidy'
-    [libcxx]='build run test'
+    [bare]='build packages root'
+    [matrix]='build run test headers servers tidy'
+    [libcxx]='build run test libcxx'
     [aarch64]='build run test aarch64'
     [arm32]='build run test arm32'
     [musl]='build run test'
@@ -94,7 +93,6 @@ declare -A needs=(
     [mysql]='build run test headers tidy mysql'
     [network]='build run test network'
     [tests]='build run test'
-    [short]='build run test'
     [chaos]='build run test headers'
 )
 
@@ -240,19 +238,9 @@ leg_sim() {
     return 1
 }
 
-leg_bare() { noting_skips tests/roots/bare.sh 13 --ccache examples short packages; }
-
-leg_matrix() {
-    noting_skips tests/matrix/run.sh "$jobs"
-    tidy_opentelemetry
-}
-
-# Debian 12 has no OpenTelemetry, so this takes its headers from the root of the part "matrix".
-tidy_opentelemetry() {
-    local headers=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/debian-13/usr/include
-    [[ -d $headers/opentelemetry ]] && has_our_clang_tidy || return 0
-    tests/tidy.py tests/opentelemetry/*.cpp tests/compat/*_opentelemetry.cpp tests/consumer/project/opentelemetry.cpp \
-        -- -std=c++23 -Iinclude -Itests -DREDLOCK_COMPILED -DHAVE_ABSEIL -idirafter "$headers"
+leg_bare() {
+    tests/packages/make.sh
+    noting_skips tests/roots/bare.sh packages
 }
 
 on_platform() {
@@ -326,8 +314,8 @@ leg_long() {
     run_tests_in build/release-clang long
     build tsan redlock_integration_tests
     without_address_randomness run_tests_in build/tsan long -R 'integration[.]StressLong'
-    noting_skips tests/roots/bare.sh 12
-    noting_skips tests/roots/bare.sh 13 tests
+    noting_skips tests/roots/bare.sh 12 examples readme tests
+    noting_skips tests/roots/bare.sh 13 examples readme tests
 }
 
 leg_main() {
@@ -337,6 +325,7 @@ leg_main() {
 
 leg_optimised() {
     build optimised all
+    [[ -z ${is_in_background:-} ]] || return 0
     run_tests optimised 'unit sim memory fuzz integration tls async asio testing command'
     # The frozen programs use every public name.
     run_tests optimised compat -R 'compat[.](release_0_[0-9]+|c_recompiled)$'
@@ -372,14 +361,11 @@ leg_posix() {
     run_tests posix "$(xargs <<<"${part_labels[*]/mysql/}")"
 }
 
-# first_suites <short set: ON or OFF> [ctest argument...]
-first_suites() {
+leg_tests() {
     # The rest of the project may need packages that are not installed.
-    configure ci -DREDLOCK_BUILD_TOOLS=OFF "-DREDLOCK_SHORT_SET=$1"
+    configure ci -DREDLOCK_BUILD_TOOLS=OFF
     build_targets ci redlock_unit_tests redlock_sim_tests redlock_integration_tests
     local progress=()
     if [[ -t 1 ]]; then progress=(--progress); fi # one line instead of a thousand
-    run_tests ci 'unit sim integration' "${@:2}" "${progress[@]}"
+    run_tests ci 'unit sim integration' -E '_deep_' "${progress[@]}"
 }
-leg_tests() { first_suites OFF -E '_deep_'; }
-leg_short() { first_suites ON; }

@@ -14,8 +14,8 @@ folders_of() { echo "$library tests/support tests/shims" "${@/#/tests/}"; }
 
 short_set="tests/integration/short_set.txt docs/operate/access.md
     $(sed -n 's|^[a-z]|tests/integration/&|p' tests/integration/short_set.txt)"
-platform='tests/platforms/*.sh tests/compat/release_0_7_c.c tests/roots/parts.sh'
-versions=tests/runner/versions.sh
+platform='tests/platforms/*.sh tests/compat/release_0_7_c.c tests/roots/parts.sh tools/conda.sh'
+versions='tests/runner/versions.sh tools/conda.sh'
 on_servers="$(folders_of integration command) tools/command docs/operate $versions"
 consumed="$installed tests/consumer tests/compat/release_* tests/compat/with_node.sh tests/support/*.sh examples/quickstart.cpp
     tests/c/sites"
@@ -46,14 +46,13 @@ declare -A reads=(
     [network]="$(folders_of network) tools/command"
     [mysql]="$(folders_of mysql) *.clang-tidy tests/tidy.py"
     [bench]="$(folders_of) bench"
-    [runner]='tests/runner tests/network/run.sh tests/integration/short_set.txt tools/release.sh'
+    [runner]='tests/runner tests/network/run.sh tests/integration/short_set.txt tools/*.sh tools/packages.txt'
     [model]='!*.md tests/model'
     [packages]="$installed CHANGELOG.md packaging tools tests/packages tests/consumer/project
         tests/compat/release_0_7_c.c tests/compat/with_node.sh tests/runner/search.sh"
-    [bare]="$(folders_of unit sim roots header packages) $short_set $installed examples packaging tools"
-    [matrix]="$(folders_of unit sim memory tls async asio testing opentelemetry header consumer matrix) $short_set
-        tests/roots/parts.sh tests/compat/release_* tests/compat/with_node.sh tests/docs/blocks.py docs/operate/monitoring.md
-        examples/testing *.clang-tidy tests/tidy.py"
+    [bare]="$installed packaging tools tests/packages tests/roots"
+    [matrix]="$(folders_of unit async testing opentelemetry consumer) $short_set $versions tests/docs/blocks.py
+        docs/operate/monitoring.md examples/testing *.clang-tidy tests/tidy.py"
     [libcxx]="$(folders_of unit sim async testing) $short_set $platform"
     [musl]="$(folders_of unit async testing) $platform"
     [aarch64]="$(folders_of unit testing) $platform"

@@ -1,18 +1,29 @@
 # shellcheck shell=bash disable=SC2154  # tests/run.sh sets the options, and legs.sh has the labels
 # SPDX-License-Identifier: Apache-2.0
-# The parts of tests/run.sh that test the oldest and the newest servers that are supported.
+# The parts of tests/run.sh that need packages from conda-forge.
+
+# shellcheck source=tools/conda.sh
+. tools/conda.sh
+
+# from_conda <package=version>...: sets `prefix` to their folder. It stays empty if they must be skipped.
+from_conda() {
+    local folder=$conda_cache/${1/=/-}
+    prefix=
+    if ! conda_has "$folder" "$@"; then
+        command -v micromamba >/dev/null || { skip "$1 comes from conda-forge, which needs micromamba" && return; }
+        [[ $setup == yes ]] || { skip "$1 is not installed, and --no-setup installs nothing" && return; }
+        conda_install "$folder" "$@"
+    fi
+    prefix=$folder
+}
 
 # with_conda <package=version> <command>...: runs the command with the package's program as its last argument.
 with_conda() {
-    local prefix=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/${1/=/-}
-    local program=$prefix/bin/${1%=*}
-    if [[ ! -x $program ]]; then
-        command -v micromamba >/dev/null || { skip "$1 comes from conda-forge, which needs micromamba" && return; }
-        [[ $setup == yes ]] || { skip "$1 is not installed, and --no-setup installs nothing" && return; }
-        micromamba create -q -y -p "$prefix" --override-channels -c conda-forge "$1"
-    fi
+    local prefix
+    from_conda "$1"
+    [[ -n $prefix ]] || return 0
     echo "the tests with $1"
-    "${@:2}" "$program"
+    "${@:2}" "$prefix/bin/${1%=*}"
 }
 
 # on_server <server>
@@ -28,4 +39,23 @@ leg_newest_redis() {
     local -x REDLOCK_EXPECT_NATIVE_RELEASE=1
     with_conda redis-server=8.8.0 on_server
     with_conda valkey-server=9.1.0 on_server
+}
+
+# Debian 12 has neither OpenTelemetry nor Catch2 3.
+leg_matrix() {
+    local prefix status=0
+    from_conda libopentelemetry-cpp=1.27.0 catch2=3.16.0
+    [[ -n $prefix ]] || return 0
+    local -x CMAKE_PREFIX_PATH=$prefix # also for the user's project
+    build matrix example_testing_catch2 redlock_{unit,integration,async,testing,opentelemetry}_tests
+    [[ -z ${is_in_background:-} ]] || return 0
+    run_tests matrix 'unit integration async testing opentelemetry' || status=1
+    run_tests matrix frameworks -R catch2 || status=1
+    # The part "docs" skips the examples of traces.
+    CPLUS_INCLUDE_PATH=$prefix/include run_tests matrix docs -R '^docs[.]code$' || status=1
+    if has_our_clang_tidy; then
+        tests/tidy.py tests/opentelemetry/*.cpp tests/consumer/project/opentelemetry.cpp \
+            -- -std=c++23 -Iinclude -Itests -DREDLOCK_COMPILED -idirafter "$prefix/include" || status=1
+    fi
+    return "$status"
 }
