@@ -29,7 +29,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-Redlock connect(Path path, const Options& options = Options::defaults()) {
+Redlock connect(Path path, const Options& options = {}) {
     return Redlock{Environment::instance().uris(path, 5), options};
 }
 

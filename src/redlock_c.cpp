@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The only source file of redlock::c. It defines the functions of <redlock/c.h> through the public C++
-// interface; from detail/ it takes only helpers for texts, threads and forks. Compile it as C++20, with:
+// interface; from detail/ it takes only helpers for texts, threads and forks. Compile it as C++23, with:
 // - REDLOCK_C_TLS, for rediss:// nodes. This needs OpenSSL.
 // - REDLOCK_C_EXPORT, to keep the functions visible under -fvisibility=hidden.
 #include <pthread.h>

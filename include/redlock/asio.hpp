@@ -69,9 +69,6 @@ namespace net = ::asio;
 
 namespace detail {
 
-/// Names redlock::Redlock even if REDLOCK_0_1_NAMES makes that a template.
-using Blocking = redlock::BasicRedlock<hiredis::Transport, LeaseClock>;
-
 /// Polls a Redlock from the event loop while asynchronous calls are in progress.
 class Pump : public std::enable_shared_from_this<Pump> {
    public:
@@ -91,7 +88,7 @@ class Pump : public std::enable_shared_from_this<Pump> {
         std::shared_ptr<Pump> pump_;
     };
 
-    Pump(const net::any_io_executor& executor, std::shared_ptr<Blocking> locks)
+    Pump(const net::any_io_executor& executor, std::shared_ptr<redlock::Redlock> locks)
         : strand_{executor},
           locks_{std::move(locks)},
           descriptor_{strand_, ::fcntl(locks_->native_handle(), F_DUPFD_CLOEXEC, 0)} {
@@ -103,7 +100,7 @@ class Pump : public std::enable_shared_from_this<Pump> {
     /// Drops the reference to the Redlock, which another thread may still be polling. Thread-safe.
     void close() {
         if (fork_mark_.is_forked()) return abandon();
-        const std::shared_ptr<Blocking> last = take_locks();
+        const std::shared_ptr<redlock::Redlock> last = take_locks();
         net::post(strand_, [self = shared_from_this()] { self->descriptor_.cancel(); });
     }
 
@@ -149,11 +146,11 @@ class Pump : public std::enable_shared_from_this<Pump> {
         net::post(strand_, [self = shared_from_this()] { self->stop_if_idle(); });
     }
 
-    [[nodiscard]] std::shared_ptr<Blocking> locks() const {
+    [[nodiscard]] std::shared_ptr<redlock::Redlock> locks() const {
         const std::lock_guard lock{mutex_};
         return locks_;
     }
-    [[nodiscard]] std::shared_ptr<Blocking> take_locks() noexcept {
+    [[nodiscard]] std::shared_ptr<redlock::Redlock> take_locks() noexcept {
         const std::lock_guard lock{mutex_};
         return std::exchange(locks_, nullptr);
     }
@@ -167,7 +164,7 @@ class Pump : public std::enable_shared_from_this<Pump> {
     }
 
     void on_loop_destroyed() noexcept {
-        if (const auto last = take_locks()) const Blocking ended{std::move(*last)};
+        if (const auto last = take_locks()) const redlock::Redlock ended{std::move(*last)};
     }
 
     /// Lets the event loop end. The library finishes any remaining work itself.
@@ -179,7 +176,7 @@ class Pump : public std::enable_shared_from_this<Pump> {
 
     Strand strand_;
     mutable std::mutex mutex_;
-    std::shared_ptr<Blocking> locks_;  ///< null once closed
+    std::shared_ptr<redlock::Redlock> locks_;  ///< null once closed
     Descriptor descriptor_;
     std::atomic<std::size_t> guard_count_{0};
     bool is_waiting_ = false;
@@ -316,15 +313,13 @@ class BasicRedlock {
     };
 
     /// Creates a client for `nodes`. Throws what the constructor of redlock::Redlock throws.
-    explicit BasicRedlock(const Executor& executor, const Endpoints& nodes,
-                          const Options& options = Options::defaults())
+    explicit BasicRedlock(const Executor& executor, const Endpoints& nodes, const Options& options = {})
         : executor_{executor},
-          locks_{std::make_shared<detail::Blocking>(nodes, options)},
+          locks_{std::make_shared<redlock::Redlock>(nodes, options)},
           pump_{std::make_shared<detail::Pump>(executor, locks_)} {}
     template <class Context>
         requires std::convertible_to<Context&, net::execution_context&>
-    explicit BasicRedlock(Context& context, const Endpoints& nodes,
-                          const Options& options = Options::defaults())
+    explicit BasicRedlock(Context& context, const Endpoints& nodes, const Options& options = {})
         : BasicRedlock{Executor{context.get_executor()}, nodes, options} {}
 
     /// Converts the executor type, for use_awaitable.as_default_on(Redlock{...}).
@@ -427,7 +422,7 @@ class BasicRedlock {
     }
 
     Executor executor_;
-    std::shared_ptr<detail::Blocking> locks_;
+    std::shared_ptr<redlock::Redlock> locks_;
     std::shared_ptr<detail::Pump> pump_;
 };
 

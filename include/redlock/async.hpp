@@ -70,8 +70,7 @@ class [[nodiscard]] Async {
         ~Awaiter() { call_->abandon(); }
 
         [[nodiscard]] bool await_ready() const noexcept { return false; }
-        /// This must not be inlined; see Scheduler::Awaitable.
-        [[nodiscard, gnu::noinline]] bool await_suspend(std::coroutine_handle<> coroutine) {
+        [[nodiscard]] bool await_suspend(std::coroutine_handle<> coroutine) {
             return call_->start(detail::resuming(coroutine));
         }
         T await_resume()

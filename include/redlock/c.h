@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /** @file
  * Locks for C99, on one Redis or Valkey server or on a majority of several. Link redlock::c, or use
- * `pkg-config redlock-c`. docs/guide/c.md has a whole program. Since 0.7.
+ * `pkg-config redlock-c`. docs/guide/c.md has a whole program.
  *
  *     const char* settings[] = {"host", host, "port", port, "password", password, NULL};
  *     redlock_client* client;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Scope guards over <redlock/c.h>, for C++11 and later. They need neither exceptions nor RTTI. Link
-// redlock::c, or use `pkg-config redlock-c`. c.h describes the settings, arguments and codes. Since 0.7.
+// redlock::c, or use `pkg-config redlock-c`. c.h describes the settings, arguments and codes.
 //
 //     redlock::cxx11::Client locks{{"host", host}, {"port", port}, {"password", password}};
 //     if (auto lock = locks.acquire("orders/42", seconds{10}, seconds{2})) pay(lock.fencing_token());
@@ -26,7 +26,7 @@
 
 #include "redlock/c.h"
 
-// Raise v1 if a class changes its layout. The namespace of version.hpp needs C++20.
+// Raise v1 if a class changes its layout. The namespace of version.hpp needs C++23.
 namespace redlock { namespace cxx11 { inline namespace v1 {
 
 /// As a wait: until the lock is acquired, or until Client::shutdown().

@@ -90,7 +90,7 @@ struct ExtendedEvent : ResourceEvent {
     bool is_renewal = false;
     std::chrono::microseconds took{0};
     std::chrono::microseconds remaining{0};
-    std::vector<NodeReport> nodes{};  ///< the votes, if it failed. Since 0.4.
+    std::vector<NodeReport> nodes{};  ///< the votes, if it failed
 };
 
 /// Lock::share() has made a writer a reader.
@@ -114,7 +114,7 @@ struct LostEvent : ResourceEvent {
     };
     Reason reason = Reason::expired;
     std::chrono::microseconds held_for{0};
-    /// The votes on the last extension, renewal or share(), if that failed. Since 0.4.
+    /// The votes on the last extension, renewal or share(), if that failed.
     std::vector<NodeReport> nodes{};
 };
 
@@ -129,12 +129,12 @@ struct ReleasedEvent : ResourceEvent {
     std::optional<errc> failure{};  ///< errc::unknown: the keys may remain until they expire
     std::chrono::microseconds held_for{0};
     std::chrono::microseconds remaining{0};  ///< validity left when the release began
-    std::vector<NodeReport> nodes{};         ///< the votes, if it failed. Since 0.6.
+    std::vector<NodeReport> nodes{};         ///< the votes, if it failed
 };
 
 /// A lock could not be listed in the will, the local file from which locks are released after a crash (see
 /// Options::will). If the process dies, that lock lasts until its ttl ends. Each Redlock reports each reason
-/// only once. Since 0.4.
+/// only once.
 struct NotCoveredEvent : ResourceEvent {
     enum class Reason : std::uint8_t {
         name_too_long,  ///< a resource has a name of more than 360 bytes
@@ -143,7 +143,7 @@ struct NotCoveredEvent : ResourceEvent {
     Reason reason = Reason::will_is_full;
 };
 
-/// Something has happened to the file of a will. Since 0.5.
+/// Something has happened to the file of a will.
 struct WillEvent : Event {
     enum class Kind : std::uint8_t {
         missing,     ///< the file cannot be created, so no lock is covered; the Redlock retries each second
@@ -158,7 +158,7 @@ struct WillEvent : Event {
 
 /// A quorum has answered too late for a call, so calls without a `wait` now wait longer. This ends once no
 /// call has needed the extra time for an hour. The *patience* is how long a call waits for a quorum; set
-/// Options::quorum_timeout to keep it constant. Since 0.5.
+/// Options::quorum_timeout to keep it constant.
 struct PatienceGrownEvent : Event {
     std::chrono::milliseconds answered_after{0};  ///< how long that quorum took
     std::chrono::milliseconds patience{0};        ///< the new patience, before the cap of ttl / 10
@@ -189,7 +189,7 @@ struct OtherListEvent : NodeEvent {
 };
 
 /// A node's settings let it lose a lock, which it may then grant to a second client. `detail` says what to
-/// set. Since 0.5.
+/// set.
 struct UnsafeNodeEvent : NodeEvent {
     bool may_evict = false;   ///< it evicts keys when its memory is full
     bool may_forget = false;  ///< it may lack a complete append-only file, and restart_quarantine is off
@@ -197,7 +197,7 @@ struct UnsafeNodeEvent : NodeEvent {
 
 /// A node's fault has begun, changed or ended. Unlike on_node_down(), it ignores a node that is only slow,
 /// and a lost connection that the next connect replaces. If both states are `healthy`, the client has logged
-/// in to a server for the first time. Since 0.6.
+/// in to a server for the first time.
 struct NodeHealthEvent : NodeEvent {
     enum class State : std::uint8_t {
         healthy,
@@ -211,7 +211,7 @@ struct NodeHealthEvent : NodeEvent {
     std::string remedy{};  ///< what helps, unless `detail` says so
 };
 
-/// The program has made a mistake that no call can return. Since 0.6.
+/// The program has made a mistake that no call can return.
 struct MisuseEvent : Event {
     enum class Kind : std::uint8_t {
         ttl_above_quarantine,  ///< a node that may forget locks got a ttl above Options::restart_quarantine
@@ -245,7 +245,7 @@ struct StatusEvent : Event {
 };
 
 /// This machine's wall clock differs from that of a quorum by more than half of Options::fence_ttl, so
-/// fencing tokens may go backwards after a counter expires. Since 0.5.
+/// fencing tokens may go backwards after a counter expires.
 struct ClockOffsetEvent : Event {
     std::chrono::microseconds offset{0};  ///< the nodes' clock minus ours; slow replies understate it
     std::string detail{};                 ///< the cause, the consequence and the remedy
@@ -311,27 +311,27 @@ class Observer {
     /// A writer has become a reader.
     virtual void on_shared(const SharedEvent& /*event*/) {}
 
-    /// The will does not cover a lock. Since 0.4.
+    /// The will does not cover a lock.
     virtual void on_not_covered(const NotCoveredEvent& /*event*/) {}
 
-    /// Calls now wait longer for a quorum. Not repeated while they do. Since 0.5.
+    /// Calls now wait longer for a quorum. Not repeated while they do.
     virtual void on_patience_grown(const PatienceGrownEvent& /*event*/) {}
 
-    /// The file of a will is missing or was restored, or execute_wills() did not execute a will. Since 0.5.
+    /// The file of a will is missing or was restored, or execute_wills() did not execute a will.
     virtual void on_will(const WillEvent& /*event*/) {}
 
     /// A node may evict or forget locks. This is detected at login, and reported once for each node and risk.
-    /// Redlock::check() tests for more risks. Since 0.5.
+    /// Redlock::check() tests for more risks.
     virtual void on_node_unsafe(const UnsafeNodeEvent& /*event*/) {}
 
     /// This machine's wall clock is too far off. Called at most once an hour, and only if Options::fencing
-    /// and Options::ask_nodes are on. Since 0.5.
+    /// and Options::ask_nodes are on.
     virtual void on_clock_offset(const ClockOffsetEvent& /*event*/) {}
 
-    /// A node needs an operator, or has recovered. Since 0.6.
+    /// A node needs an operator, or has recovered.
     virtual void on_node_health(const NodeHealthEvent& /*event*/) {}
 
-    /// The program needs a fix. A Redlock reports a ttl that is too long only once. Since 0.6.
+    /// The program needs a fix. A Redlock reports a ttl that is too long only once.
     virtual void on_misuse(const MisuseEvent& /*event*/) {}
 };
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The writer's fence for data in MySQL or MariaDB, as statements for any client. Users include
-// <redlock/fencing.hpp>. Each statement ends with a NUL, so you can pass its data() to the C API. Since 0.5.
+// <redlock/fencing.hpp>. Each statement ends with a NUL, so you can pass its data() to the C API.
 #pragma once
 
 #include <string_view>

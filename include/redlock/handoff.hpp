@@ -35,15 +35,11 @@ struct Handoff {
     [[nodiscard]] operator const Token&() const noexcept { return token; }
 
     /// Serializes to text, which is printable if the resource names are. The text of any non-empty result of
-    /// Lock::detach() survives a round trip through parse() unchanged. Version 0.2 refuses the text of a
-    /// shared lock.
+    /// Lock::detach() survives a round trip through parse() unchanged.
     [[nodiscard]] std::string str() const;
 
     /// Parses the output of str(). Throws std::invalid_argument for any other text, or an empty Handoff's.
     [[nodiscard]] static Handoff parse(std::string_view text);
-
-    /// An alias of fencing_token_max, for programs written for 0.1.
-    static constexpr std::uint64_t largest_fence = fencing_token_max;
 };
 
 }}  // namespace redlock

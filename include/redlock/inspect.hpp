@@ -40,7 +40,7 @@ struct Inspection {
         std::uint64_t fence = 0;           ///< the fencing counter; 0 if it is missing or holds other data
         std::size_t readers =
             0;  ///< the readers' leases, up to 1,000; if there are any, `holder` is "readers"
-        /// Like Inspection::reader_owners, for this node. Since 0.6.
+        /// Like Inspection::reader_owners, for this node.
         std::vector<std::string> reader_owners{};
     };
 
@@ -55,7 +55,7 @@ struct Inspection {
     /// Redlock may share a lease. If there are any, `holder` is "readers".
     std::size_t readers = 0;
     /// The Options::owner of those readers that set one: sorted, each once, and only the first 10. Control
-    /// characters and invalid UTF-8 are escaped. Since 0.6.
+    /// characters and invalid UTF-8 are escaped.
     std::vector<std::string> reader_owners{};
 };
 

@@ -145,7 +145,6 @@ class BasicMutex {
 /// A Mutex that its holder may lock again, with the contract of std::recursive_timed_mutex. Only the first
 /// level goes to the nodes, so all levels share one lease and one fencing token. The other notes on Mutex
 /// apply: in particular, a second RecursiveMutex for the same resource is a rival, even on this thread.
-/// Since 0.6.
 template <class Transport, class Clock>
 class BasicRecursiveMutex : private BasicMutex<Transport, Clock> {
     using Base = BasicMutex<Transport, Clock>;
@@ -230,16 +229,6 @@ class BasicSharedMutex : private BasicMutex<Transport, Clock> {
     /// Returns this thread's lock, as a reader or as the writer. Valid only while it holds the mutex.
     [[nodiscard]] lock_type& held() noexcept;
 };
-
-#ifdef REDLOCK_0_1_NAMES
-template <class Transport, class Clock>
-class Mutex : public BasicMutex<Transport, Clock> {
-   public:
-    using BasicMutex<Transport, Clock>::BasicMutex;
-};
-template <class Transport, class Clock>
-Mutex(BasicRedlock<Transport, Clock>&, Resources, LockOptions = {}) -> Mutex<Transport, Clock>;
-#endif
 
 }}  // namespace redlock
 

@@ -62,7 +62,7 @@ class SettingEntries {
 
 }  // namespace detail
 
-/// Returns the options that we recommend for production. You may change any field. Since 0.6.
+/// Returns the options that we recommend for production. You may change any field.
 /// - `quorum_timeout` and `close_timeout` are 1 s, so that calls ride out a lost packet or a slow disk.
 /// - `fence_ttl` is ten minutes, so that unused names do not fill the nodes.
 /// - `owner` is "host:pid". In a forked child, call this function again.
@@ -75,7 +75,6 @@ class SettingEntries {
 [[nodiscard]] Options production_options();
 
 /// The nodes and the options of a Redlock: pass it to the constructor. You may change any field first.
-/// Since 0.6.
 struct Settings {
     Endpoints nodes;  ///< the nodes of the Redlock
     Options options;  ///< its options
@@ -83,12 +82,12 @@ struct Settings {
     /// The type of openssl_tls().
     using MakeTls = std::function<std::shared_ptr<const Tls>(TlsOptions)>;
 
-    /// Receives a line of the log. Calls for different Redlocks may overlap. Since 0.7.
+    /// Receives a line of the log. Calls for different Redlocks may overlap.
     using Log = std::function<void(Level level, std::string_view text)>;
 
     /// Names and values for from(). It converts from a brace list of pairs of strings, or from a range of
     /// pairs such as a std::map, and copies them. A null pointer, as from std::getenv(), counts as an empty
-    /// string. Since 0.7.
+    /// string.
     using Entries = detail::SettingEntries;
 
     /// Starts from production_options(), and reads the variables that the redlock command reads:
@@ -125,7 +124,6 @@ struct Settings {
     ///
     /// Also throws std::invalid_argument for an unknown or repeated name, an empty address, `host`, `port` or
     /// `db` beside `nodes`, a user without a password, and a quarantine of 1000 or more without a unit.
-    /// Since 0.7.
     template <class = detail::Lazy>
     [[nodiscard]] static Settings from(const Entries& entries, const MakeTls& make_tls = {},
                                        const Log& log = {});

@@ -159,7 +159,7 @@ class Node {
 ///     nodes[0].hang();
 ///
 /// They serve what a Redlock sends, and answer anything else with an error that says so. Thread-safe. Child
-/// processes can connect to them too. Since 0.4, take(), release() and is_locked() also accept several
+/// processes can connect to them too. take(), release() and is_locked() also accept several
 /// resources, shared() and one_of().
 class Nodes {
    public:

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A will is a local file that lists a process's locks. After a crash, another process executes the will: it
-// releases those locks, so that nobody has to wait for their ttl. Linux only. Since 0.4.
+// releases those locks, so that nobody has to wait for their ttl. Linux only.
 #pragma once
 
 #include <concepts>

@@ -33,7 +33,6 @@ for form in "${forms[@]}"; do
     finds_all --nodes "$text"
     REDLOCK_NODES=$text finds_all
 done
-finds_all --nodes-file <(printf %b "$a,,\n,\n$b,\n$c") # 0.2 accepts this too
 REDLOCK_NODES=$a,, expect 125 'empty entry' inspect x
 finds_all "--nodes=[$a,$b,$c]"
 for encoding in UTF-16LE UTF-16BE; do
@@ -49,6 +48,7 @@ refuses() {
     if grep -qE 'hunter|secret' "$directory/out"; then fail "a password is shown: $(cat "$directory/out")"; fi
 }
 refuses 2 'empty entry' "$a\n$b,,$c"
+refuses 1 'empty entry' "$a,,\n$b,\n$c"
 refuses 1 'empty entry' ",$b,$c"
 refuses 1 'empty entry' "[\"$a\",\"\"]"
 refuses 2 'empty entry' "- $a\n-\n- $c"

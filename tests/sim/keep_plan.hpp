@@ -79,7 +79,7 @@ class KeepPlanner {
         options.node_timeout = random_.spread(milliseconds{10}, plan_.ttl / 60);
         options.connect_timeout = random_.spread(4 * options.node_timeout, milliseconds{2000});
         options.reconnect_max = random_.spread(milliseconds{10}, milliseconds{2000});
-        if (plan_.seed % 3 == 1) options.reconnect_max = Options::defaults().reconnect_max;
+        if (plan_.seed % 3 == 1) options.reconnect_max = Options{}.reconnect_max;
         if (has_long_outages()) options.reconnect_max = 20 * plan_.ttl;
         options.pass_limit = options.node_timeout;
         options.retry.base = plan_.ttl / random_.spread(2, 32);

@@ -383,7 +383,7 @@ struct Plan {
     }
     /// Returns how long a round of a call without a wait may take, however far away the nodes seem.
     [[nodiscard]] milliseconds patience() const noexcept {
-        const bool adapts = options.node_timeout == Options::defaults().node_timeout;
+        const bool adapts = options.node_timeout == Options{}.node_timeout;
         return std::max(options.node_timeout,
                         options.quorum_timeout.value_or(milliseconds{adapts ? 1000 : 0}));
     }

@@ -77,16 +77,13 @@ TEST(Construction, every_form_compiles_and_connects_to_nothing) {
     const Redlock from_range{Names{"redis://a", "redis://b", "redis://c"}};
     const Redlock in_parentheses({"redis://a"});
     const Redlock two_in_parentheses({"redis://a", "redis://b"});
-    const Redlock without_inner_braces{"redis://a", "redis://b"};
-    const Redlock of_several_lists{"redis://a,redis://b", Names{"redis://c"}};
     const Redlock in_braces_and_parentheses({{"redis://a"}});
     static_assert(std::is_same_v<decltype(one), const Redlock>);
     static_assert(std::is_same_v<decltype(three), const Redlock>);
     static_assert(std::is_same_v<decltype(commas), const Redlock>);
 }
 
-// On g++ 12, an initializer-list constructor would mistake the single field's value for a URI. The error
-// about the invalid name proves that the value was read as the option.
+// The error about the invalid name proves that the value was read as the option, and not as a URI.
 template <class Nodes>
 void expect_options_after(const Nodes& nodes) {
     EXPECT_NE(complaint([&] { Redlock locks{nodes, {.client_name = "a b"}}; }).find("Options::client_name"),

@@ -20,8 +20,6 @@ namespace {
 using namespace std::chrono_literals;
 using Ms = std::chrono::milliseconds;
 
-constexpr std::int64_t now_us = 60'000'000;
-
 TimePoint at(Ms time) { return TimePoint{} + time; }
 
 HeadStart reply(std::optional<Rivals> rivals, std::size_t permit = 0, Ms time = 0ms) {
@@ -29,8 +27,8 @@ HeadStart reply(std::optional<Rivals> rivals, std::size_t permit = 0, Ms time = 
 }
 
 // Each letter is an event:
-//   r, l, e, u  a release: plain, of a long lease, at the end of a streak, with no reply due
-//   0, N, O     its reply, which names nobody, a new rival, or one of 0.2 to 0.4
+//   r, l, u     a release: plain, of a long lease, with no reply due
+//   0, N        its reply, which names nobody, or a rival
 //   B           its reply, which names both a rival and a local waiter
 //   s, n        the nodes show that the rival was served, or send a notice
 //   .           two seconds pass
@@ -43,17 +41,16 @@ struct Played {
             case '0': return answer(std::nullopt);
             case 'N': return answer(Rivals{100ms, 1, false});
             case 'B': return answer(Rivals{100ms, 1, false, true});
-            case 'O': return answer(Rivals{0ms, 1, false});
             case 's':
             case 'n': return fairness.on_rival_served(0, event == 'n' ? this : nullptr);
             case '.': now += 2s; return;
             default: break;
         }
         const HeadStart until_reply{0, {}, at(now), at(event == 'u' ? now : now + 50ms)};
-        held_back += fairness.on_release(until_reply, event == 'l', event == 'e') ? '+' : '-';
+        held_back += fairness.on_release(until_reply, event == 'l') ? '+' : '-';
     }
     void answer(std::optional<Rivals> rivals) {
-        EXPECT_EQ(fairness.on_reply(reply(rivals, 0, now), now_us), held_back.ends_with('+'));
+        EXPECT_EQ(fairness.on_reply(reply(rivals, 0, now)), held_back.ends_with('+'));
     }
 
     Fairness fairness;
@@ -68,7 +65,7 @@ TEST(Fairness, R74_events_open_and_end_head_starts) {
         std::size_t open;
         const char* why;
     } rows[] = {
-        {"r0r0e0", "---", 0, "no rivals, no delay"},
+        {"r0r0r0", "---", 0, "no rivals, no delay"},
         {"l", "+", 1, "a long lease awaits the reply"},
         {"l0r", "+-", 0, "the reply ends that"},
         {"lsn", "+", 1, "and only the reply does"},
@@ -83,10 +80,6 @@ TEST(Fairness, R74_events_open_and_end_head_starts) {
         {"rBn", "-", 1, "so it may if that release notified a local waiter too"},
         {"rNr0s", "-+", 0, "but other proof counts"},
         {"rN.r0r0", "-++", 0, "a frozen rival counts once"},
-        {"lOsrOlO", "+--", 0, "an old rival goes first once per streak"},
-        {"lOsrOeO", "+-+", 1, "and again at its end"},
-        {"rOsrO", "-+", 1, "it does not count if an attempt followed at once"},
-        {"lOsrNsrN", "+-+", 1, "a new rival behind it need not wait for that"},
     };
     for (const auto& row : rows) {
         SCOPED_TRACE(std::string{row.events} + ": " + row.why);
@@ -96,15 +89,11 @@ TEST(Fairness, R74_events_open_and_end_head_starts) {
     }
 }
 
-TEST(Fairness, R74_a_rival_gets_what_it_asks_for_or_a_part_of_its_age) {
-    const struct {
-        Ms asked, age, length;
-    } rows[] = {{30ms, 0ms, 30ms},   {30ms, 8s, 30ms}, {1h, 0ms, 1s},  {0ms, 0ms, 1ms},
-                {0ms, 800ms, 101ms}, {0ms, 50s, 1s},   {0ms, -1h, 1ms}};
-    for (const auto& row : rows) {
+TEST(Fairness, R74_a_rival_gets_what_it_asks_for_up_to_a_second) {
+    for (const auto& [asked, length] : {std::pair<Ms, Ms>{30ms, 30ms}, {1h, 1s}}) {
         Fairness fairness;
-        fairness.on_reply(reply(Rivals{row.asked, now_us - row.age / 1us}, 0, 7ms), now_us);
-        EXPECT_EQ(fairness.head_starts()[0].ends, at(7ms + row.length)) << &row - rows;
+        fairness.on_reply(reply(Rivals{asked, 1}, 0, 7ms));
+        EXPECT_EQ(fairness.head_starts()[0].ends, at(7ms + length));
     }
 }
 
@@ -117,8 +106,8 @@ TEST(Fairness, R74_there_is_one_head_start_for_each_permit_and_each_rival) {
     for (const auto& row : rows) {
         SCOPED_TRACE(&row - rows);
         Fairness fairness;
-        fairness.on_reply(reply(Rivals{100ms, 1}), now_us);
-        fairness.on_reply(reply(Rivals{200ms, row.since_us}, row.permit), now_us);
+        fairness.on_reply(reply(Rivals{100ms, 1}));
+        fairness.on_reply(reply(Rivals{200ms, row.since_us}, row.permit));
         EXPECT_EQ(first_end_of(fairness.head_starts()), at(row.first_stays ? 100ms : 200ms));
         fairness.on_rival_served(row.permit);
         EXPECT_EQ(covers(fairness.head_starts(), 0), row.first_stays);
@@ -127,7 +116,7 @@ TEST(Fairness, R74_there_is_one_head_start_for_each_permit_and_each_rival) {
 
 TEST(Fairness, R74_a_local_grant_does_not_count_as_a_rise_of_the_counter) {
     Fairness fairness;
-    fairness.on_reply({0, 7, at(0ms), at(0ms), Rivals{100ms, 1}}, now_us);
+    fairness.on_reply({0, 7, at(0ms), at(0ms), Rivals{100ms, 1}});
     fairness.on_release({0, 8, at(1ms), at(1ms)}, false, false);
     fairness.on_release({1, 9, at(2ms), at(2ms)}, false, false);
     EXPECT_EQ(fairness.head_starts()[0].counter, 8);
@@ -144,7 +133,7 @@ TEST(Fairness, R74_a_waiter_yields_for_half_of_its_time_at_most) {
     for (const auto& row : rows) {
         SCOPED_TRACE(&row - rows);
         Fairness fairness;
-        fairness.on_reply(reply(Rivals{400ms, 1}), now_us);
+        fairness.on_reply(reply(Rivals{400ms, 1}));
         const HeadStart given = fairness.head_starts()[0];
         const TimeBudget budget{at(row.began), row.wait, 0ms};
         EXPECT_EQ(Fairness::end_for(given, budget, row.is_overloaded), at(row.ends));

@@ -73,7 +73,6 @@ TEST(Notices, R74_rivals_are_the_notified_waiters_of_other_processes) {
         {{other, 0, 9 * ms, 4'000'000'000'000'000, 1}, {}, "none"},  // a called writer
         {{other, 0, 9 * ms}, {}, "none"},
         {{}, {other, 0, 9 * ms + 7, 5, 1}, "9 ms, since 5"},
-        {{other, 0, 7, 5, 1}, {}, "0 ms, since 5"},  // of 0.2 to 0.4
         {{other, 1, 9 * ms, 5, 1}, {}, "9 ms, since 5, read"},
         {{other, 2, 9 * ms, 5, 1}, {}, "9 ms, since 5"},
         {{other, 1, 9 * ms, 5, 1, other, 1, 3 * ms, 6, 1}, {}, "9 ms, since 6, read"},

@@ -1,69 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-// Tests a user's own Transport and Clock, which the library reaches through adapters.
+// Tests a user's own Clock, which the library reaches through an adapter.
 #include <gtest/gtest.h>
 
 #include <algorithm>
 #include <chrono>
-#include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <optional>
-#include <span>
-#include <string_view>
 
 #include "redlock/custom.hpp"
 #include "unit/scripted_world.hpp"
 
 namespace redlock::test {
 namespace {
-
-// Has only the functions that 0.2 required, and no base class.
-class BaselessTransport {
-   public:
-    explicit BaselessTransport(World& world) : inner_{world} {}
-
-    [[nodiscard]] std::size_t size() const { return inner_.size(); }
-    [[nodiscard]] std::string_view endpoint(std::size_t node) const { return inner_.endpoint(node); }
-    detail::Sent send(std::size_t node, std::string_view bytes) { return inner_.send(node, bytes); }
-    detail::Sent connect(std::size_t node) { return inner_.connect(node); }
-    [[nodiscard]] bool may_connect_soon(std::size_t node) const { return inner_.may_connect_soon(node); }
-    void drop(std::size_t node, const detail::Fault& fault) { inner_.drop(node, fault); }
-    void keep_trying(std::size_t node, bool is_wanted) { inner_.keep_trying(node, is_wanted); }
-    [[nodiscard]] detail::Fault fault(std::size_t node) const { return inner_.fault(node); }
-    [[nodiscard]] bool unfinished() const { return inner_.unfinished(); }
-    void flush() { inner_.flush(); }
-    [[nodiscard]] bool poll(detail::TransportEvents& events, std::optional<Nanoseconds> timeout) {
-        return inner_.poll(events, timeout);
-    }
-    [[nodiscard]] bool take_over() { return inner_.take_over(); }
-    void wake() { inner_.wake(); }
-    void listen(std::string_view channel) { inner_.listen(channel); }
-    [[nodiscard]] std::size_t listening() const { return inner_.listening(); }
-    void abandon() { inner_.abandon(); }
-    void random(std::span<unsigned char> bytes) const { inner_.random(bytes); }
-
-   private:
-    ScriptedTransport inner_;
-};
-
-TEST(OwnTransport, needs_no_base_class) {
-    World world{3};
-    {
-        BasicRedlock<BaselessTransport, ManualClock> locks{std::make_unique<BaselessTransport>(world),
-                                                           plain_options(), world.clock};
-        auto lock = locks.try_lock("name", 10s);
-        ASSERT_TRUE(lock) << lock.error().message();
-        world.let_arrive();
-        EXPECT_EQ(world.count_holding("name"), 3U);
-        EXPECT_TRUE(lock->extend(20s));
-        EXPECT_EQ(locks.native_handle(), -1);
-
-        world.refuse(0);
-        world.refuse(1);
-        EXPECT_EQ(locks.try_lock("other", 10s).error().code(), errc::unreachable);
-    }
-    EXPECT_EQ(world.transports, 0);
-}
 
 // Like LeaseClock it has two readings, but in a type of its own. The second can jump ahead.
 struct PairedClock {

@@ -62,7 +62,7 @@ class TlsSession {
     /// earlier one, returns a replacement that does a full handshake; the library then reconnects at once.
     [[nodiscard]] virtual std::unique_ptr<TlsSession> without_resumption() const { return nullptr; }
     /// Returns true if the session failed because the peer's certificate is not for the host. For a master
-    /// that seeds have named, the library then tries its other names. Since 0.6.
+    /// that seeds have named, the library then tries its other names.
     [[nodiscard]] virtual bool is_for_other_name() const noexcept { return false; }
 };
 

@@ -8,6 +8,7 @@
 #include <stdexcept>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "redlock/detail/base/system_errors.hpp"
@@ -131,7 +132,7 @@ inline constexpr std::string_view decimal_digits = "0123456789";
 /// comments, and refuses every other word that is not a node.
 class NodesParser {
    public:
-    NodesParser(const Input& input, bool is_file) : input_{input}, allows_spare_commas_{is_file} {}
+    explicit NodesParser(const Input& input) : input_{input} {}
 
     [[nodiscard]] Endpoints parse() && {
         const std::string_view text = input_.text;
@@ -142,7 +143,6 @@ class NodesParser {
         if (value && !value->starts_with('\'') && contains(value->substr(0, value->rfind(" #")), "$")) {
             throw input_.error(*value, "variables are not expanded; write a literal '$' as %24");
         }
-        if (value) allows_spare_commas_ = false;
         read_list(value.value_or(text), false);
         if (nodes_.empty()) throw std::invalid_argument{input_.source + " names no nodes"};
         return nodes_;
@@ -157,8 +157,8 @@ class NodesParser {
             const std::string_view start = rest;
             if (take_comment(rest) || take_bracket(rest, brackets) || take_layout(rest)) continue;
             if (rest.starts_with(',') || rest.starts_with(';')) {
-                take_separator(rest, follows_node);
-                follows_node = false;
+                if (!std::exchange(follows_node, false)) throw input_.error(rest, empty_entry);
+                rest.remove_prefix(1);
                 continue;
             }
             if (const auto inside = take_quoted(rest)) {
@@ -233,15 +233,6 @@ class NodesParser {
         return true;
     }
 
-    /// Spare commas may end a line of a plain file, as in 0.2. Elsewhere they suggest a variable that was
-    /// empty.
-    void take_separator(std::string_view& rest, bool follows_node) const {
-        const std::size_t end = std::min(rest.find_first_not_of(",; \t"), rest.size());
-        const bool is_spare = allows_spare_commas_ && (end == rest.size() || rest[end] == '\n');
-        if (!is_spare && !follows_node) throw input_.error(rest, empty_entry);
-        rest.remove_prefix(is_spare ? end : 1);
-    }
-
     void take_node(std::string_view& rest, bool is_in_brackets, bool has_escapes) {
         const std::string_view start = rest;
         const std::string_view word = first_uri(rest, is_in_brackets);
@@ -303,15 +294,14 @@ class NodesParser {
         "unexpected key; list only the URIs, or put them all under one key, 'nodes' or REDLOCK_NODES";
 
     const Input& input_;
-    bool allows_spare_commas_;
     std::vector<Endpoint> nodes_;
     std::optional<bool> has_schemes_;
 };
 
-[[nodiscard]] inline Endpoints nodes_in(const std::string& source, const std::string& bytes, bool is_file) {
+[[nodiscard]] inline Endpoints nodes_in(const std::string& source, const std::string& bytes) {
     if (bytes.size() > file_size_max) throw std::invalid_argument{source + " is larger than 1 MiB"};
     const Input input{source, decoded(bytes)};
-    return NodesParser{input, is_file}.parse();
+    return NodesParser{input}.parse();
 }
 
 }}}  // namespace redlock::detail::settings

@@ -27,8 +27,8 @@ inline constexpr int estimate_decay = 8;
 
 // ---- fairness ----------------------------------------------------------------------------------------
 
-/// Letting other processes in costs about a round trip, so a process does it only after this many grants, as
-/// versions 0.2 to 0.4 do. After a process has seen a rival, it also expects one for this many releases.
+/// Letting other processes in costs about a round trip, so a process does it only after this many grants.
+/// After a process has seen a rival, it also expects one for this many releases.
 inline constexpr std::size_t streak_max = 16;
 /// If a lease was held for this many round trips, waiting for the reply to its release adds only 3%.
 inline constexpr int long_lease = 32;
@@ -40,9 +40,6 @@ inline constexpr std::chrono::nanoseconds wake_time = std::chrono::milliseconds{
 /// A notified waiter may come too late this many times by chance, and doubles its head start each time. After
 /// that it suspects a pattern: it pauses at random, and a reader asks to be notified alone.
 inline constexpr unsigned misses_max = 2;
-/// A rival of version 0.2 to 0.4 does not say how far away it is. Its head start is the time that it has
-/// waited divided by this, which is enough sooner or later, and costs little if the rival has gone.
-inline constexpr int part_of_age = 8;
 /// The longest gap. The calls of the busy process wait during a gap, so this bounds their delay.
 inline constexpr std::chrono::nanoseconds gap_max = std::chrono::milliseconds{50};
 
