@@ -293,7 +293,7 @@ class Tour {
         const auto is_earlier = [](const Heard& one, const Heard& other) {
             return one.event.at < other.event.at;
         };
-        std::stable_sort(events_.begin(), events_.end(), is_earlier);
+        std::ranges::stable_sort(events_, is_earlier);
         while (!events_.empty() && events_.front().event.at < time) {
             const Heard heard = std::move(events_.front());
             events_.pop_front();
@@ -415,7 +415,7 @@ std::size_t check_nodes(const Settings& settings) {
     const auto is_good = [](const redlock::NodeReport& node) { return node.vote == redlock::Vote::granted; };
     const auto end = time_now() + 3s;
     auto nodes = ask_nodes(settings, locks);
-    while (!std::all_of(nodes.begin(), nodes.end(), is_good) && time_now() < end) {
+    while (!std::ranges::all_of(nodes, is_good) && time_now() < end) {
         std::this_thread::sleep_for(50ms);
         nodes = ask_nodes(settings, locks);
     }

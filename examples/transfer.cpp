@@ -61,7 +61,7 @@ void create_tables(PGconn* db) {
 
 bool is_valid_id(const std::string& id) {
     const auto is_printable = [](char c) { return c > ' ' && c <= '~'; };
-    return !id.empty() && id.size() <= 64 && std::all_of(id.begin(), id.end(), is_printable);
+    return !id.empty() && id.size() <= 64 && std::ranges::all_of(id, is_printable);
 }
 
 /// Stands in for a call to another service, such as a fraud check. Give that call a timeout of 2 s.

@@ -7,7 +7,6 @@
 
 --quick runs the same checks several times as fast, and may miss a finding:
 
-- The checks skip the system headers. This needs the target redlock_tidy_plugin of the build.
 - It reads the files of one target as one text. If that text fails, it reads each file alone, and that decides.
 - The static analyzer follows fewer paths and calls.
 
@@ -47,8 +46,7 @@ class Source:
 def sources_in(build, paths, is_quick):
     entries = json.loads((build / "compile_commands.json").read_text(encoding="utf-8"))
     by_path = {pathlib.Path(entry["file"]).resolve(): entry for entry in entries}
-    plugin = (f"--load={build}/tests/libredlock_tidy_plugin.so", "--checks=redlock-own-code")
-    depth = plugin + SHALLOW if is_quick else ()
+    depth = SHALLOW if is_quick else ()
     for path in paths:
         if path not in by_path:
             yield Source(path, ("-p", build), depth=depth)
@@ -61,7 +59,7 @@ def sources_in(build, paths, is_quick):
 
 @functools.cache
 def tidy_says(*arguments):
-    return subprocess.check_output(["clang-tidy", *arguments], text=True)
+    return subprocess.check_output(["clang-tidy-22", *arguments], text=True)
 
 
 def checks_for(source):
@@ -78,14 +76,12 @@ def record_of(source):
     if done.returncode != 0:
         return None
     words = [tidy_says("--version"), checks_for(source), *source.command, source.target, *source.depth]
-    if source.depth:
-        words.append((ROOT / "tests/tidy_plugin.cpp").read_text(encoding="utf-8"))
     settings = os.fsencode("\n".join(words))
     return PASSED / hashlib.sha256((settings + done.stdout).replace(os.fsencode(ROOT), b"")).hexdigest()
 
 
 def passes_alone(source):
-    done = subprocess.run(["clang-tidy", "--quiet", *source.depth, source.path, *source.options], check=False,
+    done = subprocess.run(["clang-tidy-22", "--quiet", *source.depth, source.path, *source.options], check=False,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     if done.returncode != 0:
         os.write(1, done.stdout)
@@ -106,7 +102,7 @@ def pass_together(sources):
                 shutil.copy(ROOT / config, scratch / config)
         # After an #undef, readability-duplicate-include forgets the earlier includes.
         text.write_bytes(b"\n#undef REDLOCK_NEXT_FILE\n".join(source.path.read_bytes() for source in sources))
-        done = subprocess.run(["clang-tidy", "--quiet", *first.depth, text, "--", *first.command[1:], *folders],
+        done = subprocess.run(["clang-tidy-22", "--quiet", *first.depth, text, "--", *first.command[1:], *folders],
                               cwd=first.folder, capture_output=True, text=True, errors="replace", check=False)
     if done.returncode != 0:
         finding = re.search(r"error: (.*)", done.stdout)
@@ -147,7 +143,7 @@ def check(sources):
 def main(arguments):
     if "--" in arguments:
         end = arguments.index("--")
-        return check([Source(pathlib.Path(name).resolve(), tuple(arguments[end:]), ("clang++", *arguments[end + 1:]))
+        return check([Source(pathlib.Path(name).resolve(), tuple(arguments[end:]), ("clang++-22", *arguments[end + 1:]))
                       for name in arguments[:end]])
     paths = [pathlib.Path(name).resolve() for name in arguments if name != "--quick"]
     if len(paths) < 2:

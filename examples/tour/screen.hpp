@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdio>
 #include <cstdlib>
+#include <format>
 #include <initializer_list>
 #include <string>
 #include <string_view>
@@ -34,7 +35,7 @@ class Screen {
         for (const char* name : {"LC_ALL", "LC_CTYPE", "LANG"}) {
             if (locale.empty()) locale = variable(name);
         }
-        const auto has = [&locale](std::string_view part) { return locale.find(part) != std::string::npos; };
+        const auto has = [&locale](std::string_view part) { return locale.contains(part); };
         is_utf8_ = has("UTF-8") || has("utf8") || has("utf-8") || has("UTF8");
     }
 
@@ -121,15 +122,11 @@ class Screen {
 
 /// "0.14 ms", right-aligned.
 inline std::string milliseconds(std::chrono::nanoseconds time, int width = 8) {
-    char text[32];
-    std::snprintf(text, sizeof text, "%*.2f ms", width - 3, static_cast<double>(time.count()) / 1e6);
-    return text;
+    return std::format("{:{}.2f} ms", static_cast<double>(time.count()) / 1e6, width - 3);
 }
 
 inline std::string seconds(std::chrono::nanoseconds time, int width = 8) {
-    char text[32];
-    std::snprintf(text, sizeof text, "%*.2f s", width - 2, static_cast<double>(time.count()) / 1e9);
-    return text;
+    return std::format("{:{}.2f} s", static_cast<double>(time.count()) / 1e9, width - 2);
 }
 
 inline std::string padded(std::string text, std::size_t width) {

@@ -135,9 +135,8 @@ class Worker {
     /// Reports the lock. The last votes may arrive after the quorum's, so this waits a moment for them.
     void tell_held(const redlock::Lock& lock) {
         const auto has_all = [](const std::vector<redlock::NodeReport>& nodes) {
-            return std::none_of(nodes.begin(), nodes.end(), [](const redlock::NodeReport& node) {
-                return node.vote == redlock::Vote::pending;
-            });
+            return std::ranges::none_of(
+                nodes, [](const redlock::NodeReport& node) { return node.vote == redlock::Vote::pending; });
         };
         const auto at = time_now();
         const auto left = lock.remaining();
@@ -164,7 +163,7 @@ class Worker {
         for (const redlock::NodeReport& node : nodes) {
             if (node.vote == redlock::Vote::granted) granted.emplace_back(node.latency);
         }
-        std::sort(granted.begin(), granted.end());
+        std::ranges::sort(granted);
         const std::size_t quorum = nodes.size() / 2 + 1;
         return granted.size() < quorum ? 0ns : granted[quorum - 1];
     }

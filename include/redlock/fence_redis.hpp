@@ -78,7 +78,7 @@ namespace detail {
 /// Returns why `fence` and `token` cannot guard these keys, or an empty string.
 [[nodiscard]] inline std::string fence_error(std::string_view fence, std::uint64_t token,
                                              std::span<const std::string> keys) {
-    const bool is_data = std::find(keys.begin(), keys.end(), fence) != keys.end();
+    const bool is_data = std::ranges::contains(keys, fence);
     if (is_data) return "the key of the fence is that of data too";
     return fence_error(token);
 }
@@ -108,7 +108,7 @@ namespace detail {
     for (char& c : name) {
         if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
     }
-    return std::find(names.begin(), names.end(), name) != names.end();
+    return std::ranges::contains(names, name);
 }
 
 /// Returns true if the command replies with the integer that it stored.

@@ -124,8 +124,7 @@ class Node {
     /// Returns true if a writer or a reader holds any of the resources or permits on this node.
     [[nodiscard]] bool is_locked(const Resources& resources) const {
         const std::vector<std::string> keys = detail::keys_of(resources);
-        return std::any_of(keys.begin(), keys.end(),
-                           [this](const auto& key) { return !holders(key).empty(); });
+        return std::ranges::any_of(keys, [this](const auto& key) { return !holders(key).empty(); });
     }
     /// Accepts `{pointer, size}` too. It is a template so that the overload above wins if both fit.
     template <class = void>
@@ -215,8 +214,7 @@ class Nodes {
     /// whatever their faults.
     [[nodiscard]] bool is_locked(const Resources& resources) const {
         const std::vector<std::string> keys = detail::keys_of(resources);
-        return std::any_of(keys.begin(), keys.end(),
-                           [this](const auto& key) { return holder(key).has_value(); });
+        return std::ranges::any_of(keys, [this](const auto& key) { return holder(key).has_value(); });
     }
 
     /// These accept `{pointer, size}` too. They are templates so that the overloads above win if both fit.

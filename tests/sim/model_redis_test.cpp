@@ -101,7 +101,7 @@ class ModelAgainstRedis : public testing::Test {
         now_us_ = time_of(replies.elements.at(0));
         is_blurred_ = before_us / 1000 != time_of(replies.elements.at(2)) / 1000;
         // A command still sees a key in its last millisecond, but Redis 8 may remove it beforehand.
-        is_expiring_ = detail::any_of(model_.store().entries(), [&](const auto& pair) {
+        is_expiring_ = std::ranges::any_of(model_.store().entries(), [&](const auto& pair) {
             return pair.second.expires_ms == now_us_ / 1000;
         });
         return in_general_form(words, replies.elements.at(1));

@@ -23,13 +23,10 @@ std::vector<std::string> short_words() {
 
 bool is_an_a(char letter) { return letter == 'a' || letter == 'A'; }
 
-TEST(Loops, search_and_count_like_the_standard_algorithms) {
+TEST(Loops, count_like_the_standard_algorithm) {
     for (const std::string& word : short_words()) {
         const auto count = static_cast<std::size_t>(std::count_if(word.begin(), word.end(), is_an_a));
         EXPECT_EQ(count_if(word, is_an_a), count) << word;
-        EXPECT_EQ(any_of(word, is_an_a), count > 0) << word;
-        EXPECT_EQ(all_of(word, is_an_a), count == word.size()) << word;
-        EXPECT_EQ(has_item(word, 'b'), word.find('b') != std::string::npos) << word;
     }
 }
 

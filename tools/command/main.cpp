@@ -50,7 +50,7 @@ std::string missing_subcommand(const CLI::App& app) {
 /// Reports an error in the form that the subcommand promises, and returns the exit status. It looks at the
 /// words of the command line too, because the parser may have stopped early.
 int fail(const CLI::App& app, const std::vector<std::string>& words, const std::string& reason) {
-    const auto has = [&](const char* word) { return std::ranges::find(words, word) != words.end(); };
+    const auto has = [&](const char* word) { return std::ranges::contains(words, word); };
     const auto is = [&](const char* name) {
         return app.get_subcommands().empty() ? has(name) : app.got_subcommand(name);
     };

@@ -84,7 +84,7 @@ std::string without_bars(const std::string& text) {
         end = std::min(text.find_first_of(" ,;\n", at), text.size());
         end = std::max(end, at + 1);
         const std::string_view word = std::string_view{text}.substr(at, end - at);
-        const char* quote = word.starts_with('+') && word.find('|') != std::string_view::npos ? "\"" : "";
+        const char* quote = word.starts_with('+') && word.contains('|') ? "\"" : "";
         escaped += quote;
         for (const char byte : word) escaped += byte == '|' ? "\\x7c" : std::string{byte};
         escaped += quote;

@@ -28,7 +28,7 @@ struct ReportSettings {
 };
 
 inline void warn_of_pattern(const ReportSettings& how) {
-    const auto has_star = [](const std::string& name) { return name.find('*') != std::string::npos; };
+    const auto has_star = [](const std::string& name) { return name.contains('*'); };
     if (has_star(how.name) || std::ranges::any_of(how.watch.names, has_star)) {
         say("the * is part of the name; only redlock list takes patterns");
     }

@@ -50,7 +50,7 @@ std::string holder_of(const std::string& digest, const std::string& owner) {
 
 std::size_t votes_for(const Inspection& seen, const std::string& digest) {
     const auto has_it = [&](const auto& node) { return !digest.empty() && node.holder == digest; };
-    return static_cast<std::size_t>(std::count_if(seen.nodes.begin(), seen.nodes.end(), has_it));
+    return static_cast<std::size_t>(std::ranges::count_if(seen.nodes, has_it));
 }
 
 std::string votes_of(const Inspection& seen) {

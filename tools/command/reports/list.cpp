@@ -121,7 +121,7 @@ Scan scan_nodes(Nodes& nodes, const std::string& pattern, const std::string& suf
 void add_failures(Scan& scan, const Inspection& seen, const std::string& counter) {
     for (std::size_t i = 0; i < scan.nodes.size(); ++i) {
         const NodeReport& report = seen.nodes[i].report;
-        const auto says = [&](const char* words) { return report.detail.find(words) != std::string::npos; };
+        const auto says = [&](const char* words) { return report.detail.contains(words); };
         const bool has_answered = report.vote == Vote::granted || report.vote == Vote::quarantined ||
                                   says("WRONGTYPE") || says("its fencing counter");
         if (has_answered || scan.nodes[i].vote != Vote::granted) continue;

@@ -40,7 +40,7 @@ detail::RoundPtr barrier_after(Engine& engine, const Rounds& rounds) {
     auto barrier = round_of(engine, detail::question_command(Nodes::Request{"TIME"}));
     for (std::size_t i = 0; i < engine.size(); ++i) {
         const auto is_open = [i](const auto& round) { return round->ballots[i].vote == Vote::pending; };
-        if (std::none_of(rounds.begin(), rounds.end(), is_open)) barrier->skip(i);
+        if (std::ranges::none_of(rounds, is_open)) barrier->skip(i);
     }
     return barrier;
 }

@@ -9,6 +9,7 @@
 #include <atomic>
 #include <cerrno>
 #include <cstdlib>
+#include <format>
 #include <iostream>
 #include <limits>
 #include <string>
@@ -68,7 +69,7 @@ void draw(const Screen::Layout& layout) {
     std::string codes{has_entered.exchange(true) ? "" : enter_codes};
     for (std::size_t row = 0; row < lines.size(); ++row) {
         const std::string line = clipped(lines[row], size.ws_col);
-        codes.append("\x1b[").append(std::to_string(row + 1)).append("H").append(line);
+        codes += std::format("\x1b[{}H{}", row + 1, line);
         if (width_of(line) < size.ws_col)
             codes.append("\x1b[K");  // in a full line it would erase the last cell
     }

@@ -95,7 +95,7 @@ Lines Table::lines(std::size_t width) const {
     const std::size_t titled = widths.size() - (rows_.front().back().empty() ? 1 : 0);
     if (titled < widths.size()) widths.back() = std::min(widths.back(), shortest_remark);
     while (std::accumulate(widths.begin(), widths.end(), gap * (widths.size() - 1)) > width) {
-        std::size_t& widest = *std::max_element(widths.begin(), widths.end());
+        std::size_t& widest = *std::ranges::max_element(widths);
         if (widest <= narrowest) break;
         --widest;
     }

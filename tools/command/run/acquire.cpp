@@ -29,9 +29,9 @@ using LockResult = redlock::Result<redlock::Lock>;
 
 std::size_t count_nodes(const redlock::Failure& failure, redlock::Vote vote, std::string_view detail) {
     const auto matches = [&](const redlock::NodeReport& node) {
-        return node.vote == vote && node.detail.find(detail) != std::string::npos;
+        return node.vote == vote && node.detail.contains(detail);
     };
-    return static_cast<std::size_t>(std::count_if(failure.nodes().begin(), failure.nodes().end(), matches));
+    return static_cast<std::size_t>(std::ranges::count_if(failure.nodes(), matches));
 }
 
 /// Returns true if so many nodes deny our user a right that the rest cannot form a quorum.
@@ -133,8 +133,7 @@ LockResult lock(redlock::Redlock& locks, const RunSettings& how, const std::stop
 bool is_parent(const std::string& owner, const std::string& ours) {
     const std::string host = ours.substr(0, ours.rfind(':') + 1);
     const std::vector<pid_t> all = ancestors();
-    return std::any_of(all.begin(), all.end(),
-                       [&](pid_t pid) { return owner == host + std::to_string(pid); });
+    return std::ranges::any_of(all, [&](pid_t pid) { return owner == host + std::to_string(pid); });
 }
 
 /// Names each holder of our locks once.
@@ -234,7 +233,7 @@ NoLock explain(const redlock::Failure& failure, const RunSettings& how, HolderRe
         const auto report = [&](const std::string& name) {
             return Clock::now() < deadline && holders.report(lead, name);
         };
-        if (std::count_if(keys.begin(), keys.end(), report) == 0 && holders.is_verbose) {
+        if (std::ranges::none_of(keys, report) && holders.is_verbose) {
             notices.add(lead + " " + how.quoted_names());
         }
         return {Exit{how.conflict_status}, true};

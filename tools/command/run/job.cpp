@@ -96,7 +96,7 @@ void Job::reap() noexcept {
 std::vector<Process> Job::processes() const {
     std::vector<Process> all = descendants();
     const auto is_command = [this](const Process& process) { return process.pid == pid_; };
-    if (!exit_ && std::none_of(all.begin(), all.end(), is_command)) {
+    if (!exit_ && std::ranges::none_of(all, is_command)) {
         all.push_back({.pid = pid_, .group = ::getpgid(pid_)});  // /proc does not show it
     }
     return all;

@@ -8,9 +8,10 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <charconv>
 #include <cstddef>
-#include <cstdlib>
 #include <filesystem>
+#include <format>
 #include <fstream>
 #include <map>
 #include <optional>
@@ -33,7 +34,7 @@ bool is_proc_ours() {
 
 /// proc(5) numbers the fields. The name may contain spaces and parentheses.
 std::optional<Process> read_process(pid_t pid) {
-    const std::string stat = contents_of("/proc/" + std::to_string(pid) + "/stat");
+    const std::string stat = contents_of(std::format("/proc/{}/stat", pid));
     const std::size_t name_begin = stat.find('(') + 1;
     const std::size_t name_end = stat.rfind(')');
     if (name_end == std::string::npos) return std::nullopt;
@@ -55,7 +56,7 @@ bool is_waitable(idtype_t kind, pid_t pid) noexcept {
 }  // namespace
 
 std::string Process::label() const {
-    return "process " + std::to_string(pid) + (name.empty() ? "" : " (" + name + ")");
+    return name.empty() ? std::format("process {}", pid) : std::format("process {} ({})", pid, name);
 }
 
 bool has_children() noexcept { return is_waitable(P_ALL, 0); }
@@ -65,9 +66,10 @@ std::vector<Process> descendants(const std::vector<Process>& except) {
     std::multimap<pid_t, Process> by_parent;
     std::error_code unreadable;
     for (const auto& entry : std::filesystem::directory_iterator{"/proc", unreadable}) {
-        const pid_t pid = std::atoi(entry.path().filename().c_str());
-        const auto is_it = [pid](const Process& other) { return other.pid == pid; };
-        if (pid == 0 || std::any_of(except.begin(), except.end(), is_it)) continue;
+        const std::string name = entry.path().filename();
+        pid_t pid = 0;
+        std::from_chars(name.data(), name.data() + name.size(), pid);
+        if (pid == 0 || std::ranges::contains(except, pid, &Process::pid)) continue;
         if (const auto process = read_process(pid)) by_parent.emplace(process->parent, *process);
     }
     std::vector<Process> found;

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <format>
 #include <utility>
 #include <vector>
 
@@ -18,11 +19,11 @@ using namespace std::chrono_literals;
 std::vector<std::string> variables_for(const redlock::Lock& lock) {
     const auto names = lock.resources();
     std::vector<std::string> variables;
-    if (const auto permit = lock.permit()) variables.push_back("REDLOCK_PERMIT=" + std::to_string(*permit));
+    if (const auto permit = lock.permit()) variables.push_back(std::format("REDLOCK_PERMIT={}", *permit));
     for (std::size_t i = 0; i < names.size(); ++i) {
         const std::string suffix = i == 0 ? "=" : redlock::detail::joined({"_", i + 1, "="});
         variables.push_back("REDLOCK_NAME" + suffix + names[i]);
-        variables.push_back("REDLOCK_FENCING_TOKEN" + suffix + std::to_string(lock.fencing_token(names[i])));
+        variables.push_back(std::format("REDLOCK_FENCING_TOKEN{}{}", suffix, lock.fencing_token(names[i])));
     }
     return variables;
 }
@@ -31,15 +32,14 @@ std::string exec_failure(const RunSettings& how, int error) {
     const std::vector<std::string>& words = how.job;
     const std::string& program = words.front();
     if (error != ENOENT) return program + ": cannot execute: " + redlock::detail::words_for_error(error);
-    if (program.find('/') != std::string::npos && ::access(program.c_str(), F_OK) == 0) {
+    if (program.contains('/') && ::access(program.c_str(), F_OK) == 0) {
         return program + ": its interpreter is missing; check the #! line and its line ending";
     }
     if (how.is_shell_line) return "SHELL is " + program + ", which does not exist; set SHELL=/bin/sh";
     std::string text = program + ": command not found";
-    if (std::any_of(words.begin(), words.end(),
-                    [](const auto& word) { return word == "--" || word == "-c"; })) {
+    if (std::ranges::any_of(words, [](const auto& word) { return word == "--" || word == "-c"; })) {
         text += "; if it is a second lock, write --also " + program;
-    } else if (program.find(' ') != std::string::npos) {
+    } else if (program.contains(' ')) {
         text += "; if it is a shell line, put -c before it";
     }
     return text;

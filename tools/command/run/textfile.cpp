@@ -11,10 +11,11 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <charconv>
 #include <cstdint>
 #include <cstdio>
-#include <cstdlib>
 #include <filesystem>
+#include <format>
 #include <map>
 #include <memory>
 #include <set>
@@ -85,16 +86,16 @@ std::string resource_label(const std::vector<std::string>& names) {
 /// Formats with six decimals, whatever the locale.
 std::string in_seconds(std::chrono::duration<double> time) {
     const auto micros = std::max(std::chrono::round<std::chrono::microseconds>(time), 0us).count();
-    return std::to_string(micros / 1'000'000) + '.' +
-           std::to_string(1'000'000 + micros % 1'000'000).substr(1);
+    return std::format("{}.{:06}", micros / 1'000'000, micros % 1'000'000);
 }
 
 void merge(Samples& samples, const Path& path, const RunRecord& record) {
     const std::string labels = file_label(path) + resource_label(record.names);
     for (const auto& [outcome, name] : final_outcomes) {
-        std::string& count = samples["redlock_runs_total" + labels + ",outcome=\"" + name + "\"}"];
-        count =
-            std::to_string(std::strtoull(count.c_str(), nullptr, 10) + (outcome == record.outcome ? 1 : 0));
+        std::string& count = samples[std::format("redlock_runs_total{},outcome=\"{}\"}}", labels, name)];
+        std::uint64_t before = 0;
+        std::from_chars(count.data(), count.data() + count.size(), before);
+        count = std::to_string(before + (outcome == record.outcome ? 1 : 0));
     }
     const auto gauge = [&](const std::string& name) -> std::string& {
         return samples.try_emplace("redlock_run_" + name + labels + '}', "0").first->second;
@@ -136,8 +137,8 @@ Samples parse(const std::string& text, const Path& path) {
         const auto end = line.rfind("\"} ");
         if (!line.starts_with("redlock_run") || end == std::string::npos || end <= resource ||
             end + 3 == line.size() || line.find_first_not_of("0123456789.-", end + 3) != std::string::npos) {
-            throw std::runtime_error{"line " + std::to_string(number) +
-                                     " is not a metric of redlock run; use a separate file"};
+            throw std::runtime_error{
+                std::format("line {} is not a metric of redlock run; use a separate file", number)};
         }
         samples[line.substr(0, labels) + file + line.substr(resource + 1, end + 1 - resource)] =
             line.substr(end + 3);

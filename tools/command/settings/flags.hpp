@@ -2,8 +2,7 @@
 // The flags that all subcommands share.
 #pragma once
 
-#include <iomanip>
-#include <sstream>
+#include <format>
 #include <string>
 #include <vector>
 
@@ -23,9 +22,7 @@ inline const CLI::Validator time_in_seconds{
             return redlock::detail::printable(redlock::detail::in_quotes(text)) +
                    redlock::detail::settings::not_a_time;
         }
-        std::ostringstream number;
-        number << std::setprecision(15) << *seconds;
-        text = number.str();
+        text = std::format("{:.15}", *seconds);
         return {};
     },
     ""};

@@ -134,7 +134,7 @@ class WillFolders {
         std::error_code error;
         for (std::filesystem::directory_iterator at{top_, error}, end; !error && at != end;
              at.increment(error)) {
-            if (std::ranges::find(folders_, at->path(), &Folder::directory) != folders_.end()) continue;
+            if (std::ranges::contains(folders_, at->path(), &Folder::directory)) continue;
             if (const auto wills = redlock::detail::wills_in(at->path()); !wills || wills->empty()) continue;
             return printer_.problem(path_in_quotes(at->path()) +
                                     " has wills that this does not execute: name that directory, or set "

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Searches, removals and a sort over a whole range, as plain loops.
+// What the standard algorithms lack: an unsigned count, removals, and a stable sort that does not allocate.
 //
 // The removals are for a SmallVector. For a standard container, use std::erase_if() and std::erase().
 #pragma once
@@ -11,29 +11,12 @@
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
-template <class Range, class Predicate>
-[[nodiscard]] constexpr bool any_of(const Range& items, const Predicate& matches) {
-    for (const auto& item : items) {  // NOLINT(readability-use-anyofallof)
-        if (matches(item)) return true;
-    }
-    return false;
-}
-
+/// Unlike std::ranges::count_if(), this returns an unsigned number.
 template <class Range, class Predicate>
 [[nodiscard]] constexpr std::size_t count_if(const Range& items, const Predicate& matches) {
     std::size_t count = 0;
     for (const auto& item : items) count += matches(item) ? 1U : 0U;
     return count;
-}
-
-template <class Range, class Predicate>
-[[nodiscard]] constexpr bool all_of(const Range& items, const Predicate& matches) {
-    return count_if(items, matches) == items.size();
-}
-
-template <class Range, class Value>
-[[nodiscard]] constexpr bool has_item(const Range& items, const Value& value) {
-    return any_of(items, [&](const auto& item) { return item == value; });
 }
 
 /// Removes the items that match, and returns their number. It tests each item once, and keeps the order.

@@ -91,9 +91,7 @@ class SmallVector {
         reset();
     }
 
-    friend bool operator==(const SmallVector& a, const SmallVector& b) {
-        return std::equal(a.begin(), a.end(), b.begin(), b.end());
-    }
+    friend bool operator==(const SmallVector& a, const SmallVector& b) { return std::ranges::equal(a, b); }
 
    private:
     static constexpr std::size_t item_size =

@@ -3,13 +3,13 @@
 // clients, so a remedy that changes it says what that costs them.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <string>
 #include <string_view>
 
 #include "redlock/detail/base/format.hpp"
-#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/tls_faults.hpp"
 #include "redlock/detail/base/uri.hpp"
 #include "redlock/detail/nodes/transport.hpp"
@@ -26,7 +26,7 @@ template <std::size_t Count>
 [[nodiscard]] std::string_view remedy_for(std::string_view fault, const std::array<Remedy, Count>& remedies,
                                           std::string_view otherwise) noexcept {
     for (const Remedy& remedy : remedies) {
-        if (fault.find(remedy.words) != std::string_view::npos) return remedy.text;
+        if (fault.contains(remedy.words)) return remedy.text;
     }
     return otherwise;
 }
@@ -139,8 +139,8 @@ inline constexpr std::string_view silent_end_remedy =
                    "check the server's log, and that the URI has its tls-port; a server without TLS needs "
                    "redis://; its certificate must be signed by a CA in TlsOptions::ca_file, and match the "
                    "URI's host or TlsOptions::server_name");
-    if (fault.find(named_by_seed) != std::string_view::npos) return tls_remedy_of_member(fault, remedy);
-    const bool is_master = fault.find(named_by_sentinel) != std::string_view::npos;
+    if (fault.contains(named_by_seed)) return tls_remedy_of_member(fault, remedy);
+    const bool is_master = fault.contains(named_by_sentinel);
     return is_master ? tls_remedy_of_master(fault, remedy) : remedy;
 }
 
@@ -281,7 +281,7 @@ inline constexpr std::string_view slot_moving_remedy =
             return is_cluster ? "give each URI the hosts of a different cluster"
                               : "point each URI at a different server";
         case Cause::no_scripts:
-            return fault.text.find("unknown command") == std::string_view::npos
+            return !fault.text.contains("unknown command")
                        ? "ACL SETUSER <user> +eval +evalsha"
                        : "do not rename or disable EVAL and EVALSHA; is it a Redis server?";
         case Cause::tls:
@@ -299,15 +299,13 @@ inline constexpr std::string_view slot_moving_remedy =
 
 /// For a node that has no usable connection.
 [[nodiscard]] inline std::string connection_remedy(const Fault& fault, std::string_view endpoint) {
-    const auto says = [&](std::string_view words) {
-        return fault.text.find(words) != std::string_view::npos;
-    };
+    const auto says = [&](std::string_view words) { return fault.text.contains(words); };
     const bool is_cluster = is_cluster_uri(endpoint);
     const bool is_from_seeds = fault.cause == Cause::seeds;
     // These errors are about the server's state, even if they end a login.
     constexpr std::array states{"READONLY", "MASTERDOWN", "OOM", "MISCONF", "NOREPLICAS"};
     const auto is_in = [&](const char* state) { return has_code(fault.text, state); };
-    if (any_of(states, is_in) || is_cluster_error(fault.text))
+    if (std::ranges::any_of(states, is_in) || is_cluster_error(fault.text))
         return std::string{request_remedy(fault.text, endpoint)};
     if (const auto remedy = remedy_of_cause(fault, is_cluster); !remedy.empty()) return std::string{remedy};
     if (fault.vote == Vote::refused)

@@ -105,7 +105,8 @@ struct RoundProgress {
     const auto is_repeated = [](const NodeProgress& node) {
         return node.lost_connection && node.vote == Vote::pending;
     };
-    if (round.repeat_until && any_of(progress.nodes, is_repeated)) return *round.repeat_until + round.held_up;
+    if (round.repeat_until && std::ranges::any_of(progress.nodes, is_repeated))
+        return *round.repeat_until + round.held_up;
     return for_quorum(progress.learned);
 }
 

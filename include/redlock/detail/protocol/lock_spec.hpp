@@ -96,9 +96,7 @@ struct LockSpec final : Counted {
                permits == other.permits;
     }
     [[nodiscard]] bool has_readers() const noexcept { return !modes.empty(); }
-    [[nodiscard]] bool only_reads() const noexcept {
-        return has_readers() && modes.find('0') == std::string::npos;
-    }
+    [[nodiscard]] bool only_reads() const noexcept { return has_readers() && !modes.contains('0'); }
     /// Returns false for a pool, and for a permit that its pool does not have (R51).
     [[nodiscard]] bool is_lockable() const noexcept { return pool ? permit < pool->permits : permits == 0; }
     /// Returns true if two calls with this spec exclude each other.

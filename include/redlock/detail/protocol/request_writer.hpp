@@ -2,6 +2,7 @@
 // Encodes one request in RESP.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <cstddef>
@@ -10,7 +11,6 @@
 #include <string_view>
 
 #include "redlock/detail/base/format.hpp"
-#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/protocol/lock_spec.hpp"
 
@@ -67,7 +67,8 @@ class RequestWriter {
     }
 
     [[nodiscard]] bool is_secret(std::size_t argument) const noexcept {
-        return any_of(secrets_, [=](Run run) { return run.begin <= argument && argument < run.end; });
+        return std::ranges::any_of(secrets_,
+                                   [=](Run run) { return run.begin <= argument && argument < run.end; });
     }
 
    private:

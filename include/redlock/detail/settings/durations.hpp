@@ -4,16 +4,16 @@
 
 #include <array>
 #include <cctype>
+#include <charconv>
 #include <chrono>
 #include <cmath>
 #include <cstddef>
-#include <cstdio>
-#include <cstdlib>
 #include <limits>
 #include <optional>
 #include <stdexcept>
 #include <string>
 #include <string_view>
+#include <system_error>
 #include <utility>
 
 #include "redlock/detail/base/format.hpp"
@@ -31,28 +31,16 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail::settings {
         {" d day days ", 86'400},
         {" w week weeks ", 604'800},
     }};
-    if (unit.find(' ') != npos) return std::nullopt;
+    if (unit.contains(' ')) return std::nullopt;
     for (const auto& [names, seconds] : units) {
-        if (names.find(joined({" ", unit, " "})) != npos) return seconds;
+        if (names.contains(joined({" ", unit, " "}))) return seconds;
     }
     return std::nullopt;
 }
 
-/// strtod() follows the program's locale, but all clients must read a time alike. Returns nothing if the text
-/// has a decimal point other than '.'.
-[[nodiscard]] inline std::optional<std::string> for_strtod(std::string_view text) {
-    std::array<char, 16> half{};
-    const auto size = static_cast<std::size_t>(std::snprintf(half.data(), half.size(), "%.1f", 0.5));
-    const std::string_view point{&half[1], size - 2};
-    if (point != "." && text.find(point) != npos) return std::nullopt;
-    std::string local;
-    for (const char& c : text) local.append(c == '.' ? point : std::string_view{&c, 1});
-    return local;
-}
-
 /// Reads "500ms", "90sec", "1m30s" or "1d". A number alone means seconds, as with flock(1).
 [[nodiscard]] inline std::optional<double> seconds_in(std::string_view time) {
-    std::string text = for_strtod(trimmed(time)).value_or("");
+    std::string text{trimmed(time)};
     to_lower(text);
     for (std::size_t at = text.size(); at-- > 1;) {  // 1_000 and 1'000
         const bool precedes_digit = std::isdigit(static_cast<unsigned char>(text[at + 1])) != 0;
@@ -64,9 +52,10 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail::settings {
     std::string_view rest = text;
     do {
         const bool is_first = rest.size() == text.size();
-        char* end = nullptr;
-        const double number = std::strtod(rest.data(), &end);
-        if (end == rest.data() || !std::isfinite(number) || (!is_first && (sum < 0 || number < 0)))
+        if (rest.starts_with('+')) rest.remove_prefix(1);
+        double number = 0;
+        const auto [end, error] = std::from_chars(rest.data(), rest.data() + rest.size(), number);
+        if (error != std::errc{} || !std::isfinite(number) || (!is_first && (sum < 0 || number < 0)))
             return std::nullopt;
         rest = trimmed_front(end);
         if (is_first && rest.empty()) return number;

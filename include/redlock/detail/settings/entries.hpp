@@ -99,7 +99,7 @@ template <class Entries>
 }
 
 [[nodiscard]] inline Endpoint node_at_socket(const Setting& path, std::uint64_t db) {
-    if (path.text.size() > longest_socket_path || contains(path.text, std::string_view{"\0", 1}))
+    if (path.text.size() > longest_socket_path || path.text.contains(std::string_view{"\0", 1}))
         throw std::invalid_argument{joined({path.source, " is not the path of a socket, which has at most ",
                                             longest_socket_path, " bytes"})};
     std::string uri = "unix:///";
@@ -119,12 +119,12 @@ template <class Entries>
         if (uses_tls) throw std::invalid_argument{"the setting tls is yes, but the setting host is a socket"};
         return {node_at_socket(host, db)};
     }
-    if (contains(host.text, "://"))
+    if (host.text.contains("://"))
         throw std::invalid_argument{host.source + " is a URI; use the setting nodes for that"};
     const bool is_bare_ipv6 = !host.text.starts_with('[') && std::ranges::count(host.text, ':') > 1;
     std::string address = is_bare_ipv6 ? "[" + host.text + "]" : host.text;
     if (sources.has("port")) {
-        if (!address.ends_with(']') && contains(address, ":"))
+        if (!address.ends_with(']') && address.contains(':'))
             throw std::invalid_argument{host.source + " has a ':', but the setting port is given too"};
         address += joined({":", number_in(sources["port"], 1, 65'535)});
     }

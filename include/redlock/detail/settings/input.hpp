@@ -177,8 +177,7 @@ inline constexpr std::array<std::string_view, 9> spaces{" ",      "\t",     "\n"
 [[nodiscard]] inline std::string_view take_value(std::string_view& text) {
     const std::string_view whole = text;
     if (text.starts_with('"') || text.starts_with('\'')) static_cast<void>(take_quoted(text));
-    while (first_line(text).ends_with('\\') && text.find('\n') != npos)
-        text.remove_prefix(text.find('\n') + 1);
+    while (first_line(text).ends_with('\\') && text.contains('\n')) text.remove_prefix(text.find('\n') + 1);
     text.remove_prefix(first_line(text).size());
     return whole.substr(0, whole.size() - text.size());
 }

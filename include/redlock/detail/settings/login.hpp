@@ -166,7 +166,7 @@ template <class Locks>
                               : Secret{kind, login.password.source, login.password.text, login.prefix};
     const Readings first = readings_of(user.text, secret);
     const bool rereads = login.uses_file() && is_regular_file(login.file.text);
-    if (user.text.size() > credential_max || (user.is_entry() && user.text.find('\0') != npos))
+    if (user.text.size() > credential_max || (user.is_entry() && user.text.contains('\0')))
         throw std::invalid_argument{user.source + " has more than 16384 bytes, or a NUL byte"};
     if (first.empty() && !rereads) {
         if (is_blank(user.text)) return likely_cause(secret);

@@ -21,10 +21,6 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail::settings {
 inline constexpr std::size_t nodes_max = 1000;
 inline constexpr std::string_view decimal_digits = "0123456789";
 
-[[nodiscard]] inline bool contains(std::string_view text, std::string_view part) {
-    return text.find(part) != npos;
-}
-
 [[nodiscard]] inline std::string lower_case(std::string_view text) {
     std::string lower{text};
     to_lower(lower);
@@ -54,7 +50,7 @@ inline constexpr std::string_view decimal_digits = "0123456789";
     std::size_t count = 0;
     while (!comment.empty()) {
         const std::string_view word = comment.substr(0, comment.find_first_of("#; \t"));
-        if (is_address(word) || (contains(word, "://") && !word.starts_with("http"))) ++count;
+        if (is_address(word) || (word.contains("://") && !word.starts_with("http"))) ++count;
         comment.remove_prefix(std::min(word.size() + 1, comment.size()));
     }
     return count;
@@ -97,7 +93,7 @@ inline constexpr std::string_view decimal_digits = "0123456789";
         if (name != npos && text[name - 1] != ':') uri = text.substr(0, text.find_first_of(", \t\n", name));
     }
     if (slashes == npos) {
-        if (!contains(uri, "@")) uri = uri.substr(0, uri.find(';'));
+        if (!uri.contains('@')) uri = uri.substr(0, uri.find(';'));
     } else if (const std::size_t next = uri.find("://", slashes + 3); next != npos) {
         uri = uri.substr(0, uri.rfind(';', next));
     }
@@ -140,7 +136,7 @@ class NodesParser {
             throw input_.error(text.substr(nul), "this is not text in UTF-8 or UTF-16");
         }
         const auto value = input_.variable("REDLOCK_NODES");
-        if (value && !value->starts_with('\'') && contains(value->substr(0, value->rfind(" #")), "$")) {
+        if (value && !value->starts_with('\'') && value->substr(0, value->rfind(" #")).contains('$')) {
             throw input_.error(*value, "variables are not expanded; write a literal '$' as %24");
         }
         read_list(value.value_or(text), false);
@@ -189,11 +185,11 @@ class NodesParser {
             return false;
         const std::string_view comment = first_line(rest);
         const std::string_view word = first_word(comment);
-        if (comment.starts_with("//") && word != "//" && !contains(word, "://")) return false;
-        if (contains(comment, has_schemes_.value_or(true) ? "://" : ":")) {
-            const bool is_list = contains(comment, ",") || count_nodes(comment) > 1;
+        if (comment.starts_with("//") && word != "//" && !word.contains("://")) return false;
+        if (comment.contains(has_schemes_.value_or(true) ? "://" : ":")) {
+            const bool is_list = comment.contains(',') || count_nodes(comment) > 1;
             // In "a, #b, c", or in a file whose lines a shell has joined, the comment would swallow nodes.
-            const bool may_hide = !starts_line(rest) && (is_list || !contains(input_.text, "\n"));
+            const bool may_hide = !starts_line(rest) && (is_list || !input_.text.contains('\n'));
             if (may_hide || comment.starts_with(';')) {
                 throw input_.error(
                     rest, "a comment may hide a node; put it on a line of its own that begins with #");
@@ -242,11 +238,11 @@ class NodesParser {
             if (has_escapes && character == '/' && uri.ends_with('\\')) uri.pop_back();
             uri.push_back(character);
         }
-        if (has_escapes && contains(uri, "\\"))
+        if (has_escapes && uri.contains('\\'))
             throw input_.error(start, "write %XX in place of a backslash escape");
         refuse_other_text(start, uri);
         const std::string_view line = first_line(rest);
-        if (contains(line.substr(0, std::min({line.find("://"), line.find("# "), line.find("// ")})), "@")) {
+        if (line.substr(0, std::min({line.find("://"), line.find("# "), line.find("// ")})).contains('@')) {
             throw input_.error(start, "in a user or password, write a comma as %2C and a space as %20");
         }
         add(start, uri);
@@ -259,8 +255,8 @@ class NodesParser {
         if (std::string_view rest = start; take_assignment(rest) || word.find(':') + 1 == word.size()) {
             throw input_.error(start, other_key);
         }
-        if (contains(word, "://") || is_address(word)) return;
-        if (contains(word, "：")) throw input_.error(start, "replace the full-width colon with ':'");
+        if (word.contains("://") || is_address(word)) return;
+        if (word.contains("：")) throw input_.error(start, "replace the full-width colon with ':'");
         throw input_.error(
             start,
             "expected a URI such as redis://host:6379 or unix:///run/redis.sock; begin a comment with #");
@@ -280,7 +276,7 @@ class NodesParser {
             throw input_.error(start, std::string{words_for(error)});
         }
         const Endpoint& node = nodes_.back();
-        if (contains(node.display(), ";password=") || contains(node.display(), "&password=")) {
+        if (node.display().contains(";password=") || node.display().contains("&password=")) {
             throw input_.error(start,
                                "the password goes before the path, as in unix://:PASSWORD@/run/redis.sock");
         }

@@ -43,7 +43,7 @@ struct Secret {
 [[nodiscard]] inline Readings literal_reading(const std::string& user, const Secret& secret) {
     if (secret.bytes.size() > credential_max)
         throw std::invalid_argument{secret.source + " has more than 16384 bytes"};
-    if (secret.bytes.find('\0') != npos) throw std::invalid_argument{secret.source + " contains a NUL byte"};
+    if (secret.bytes.contains('\0')) throw std::invalid_argument{secret.source + " contains a NUL byte"};
     if (secret.bytes.empty()) return {};
     return Readings{{unwrapped(user, false), secret.bytes}};
 }
@@ -70,7 +70,7 @@ struct Secret {
         const auto is_same = [&](const auto& other) {
             return other.user == name && other.password == password;
         };
-        if (password.empty() || password.find('\0') != npos || std::ranges::any_of(readings, is_same)) return;
+        if (password.empty() || password.contains('\0') || std::ranges::any_of(readings, is_same)) return;
         readings.push_back({name, std::string{password}});
     };
     add(user, unwrapped(line, value.has_value()));
@@ -78,11 +78,11 @@ struct Secret {
     std::string_view literal = is_from_file ? first_line(bytes) : std::string_view{bytes};
     while (is_from_file && literal.ends_with('\r')) literal.remove_suffix(1);
     // The first line of an environment file may be the secret of another service.
-    if (!value || literal.find(secret.variable("password")) != npos) {
+    if (!value || literal.contains(secret.variable("password"))) {
         add(given_user.find_first_of(" \t\r\n") == npos ? given_user : user,
             literal);  // Redis has no such users
     }
-    if (readings.empty() && line.find('\0') != npos)
+    if (readings.empty() && line.contains('\0'))
         throw input.error(line, "this is not text in UTF-8 or UTF-16");
     return readings;
 }

@@ -110,7 +110,7 @@ class ModelChannels {
     [[nodiscard]] static bool is_beyond_pool(std::string_view waiter, std::string_view resource) {
         const std::int64_t number = ModelStore::number(waiter.substr(waiter.find(' ') + 1));
         const std::int64_t pool = number % serial_numbers / pool_size_unit - pool_size_base;
-        return pool > 0 && resource.find('/') != std::string_view::npos &&
+        return pool > 0 && resource.contains('/') &&
                permit_in_notice(resource) >= static_cast<std::size_t>(pool);
     }
 

@@ -102,7 +102,7 @@ class ModelRedis {
     }
     [[nodiscard]] static bool is_write(std::string_view name) noexcept {
         constexpr std::array writes{"SET", "DEL", "DELEX", "DELIFEQ", "PEXPIRE", "PERSIST", "ZADD", "HSET"};
-        return std::any_of(writes.begin(), writes.end(), [=](const char* other) { return name == other; });
+        return std::ranges::any_of(writes, [=](const char* other) { return name == other; });
     }
     [[nodiscard]] static ModelReply bad_time() {
         return ModelReply::unsupported("a time that is not a whole number of milliseconds below 2^53");
@@ -226,7 +226,7 @@ class ModelRedis {
         const auto is_queue = [](std::string_view word) { return word.ends_with("queue"); };
         if (!words[0].starts_with("EVAL")) return words.size() > 1 && is_queue(words[1]);
         const Words keys = words.subspan(3, static_cast<std::size_t>(ModelStore::number(words[2])));
-        return std::any_of(keys.begin(), keys.end(), is_queue);
+        return std::ranges::any_of(keys, is_queue);
     }
     [[nodiscard]] static ModelReply not_permitted() {
         return ModelReply::error("NOPERM this user has no permissions");

@@ -203,7 +203,7 @@ class ModelServer {
 
     [[nodiscard]] std::string client_command(std::uint32_t id, std::string_view what, Words words) {
         const auto is_name = [](std::string_view word) {
-            return std::all_of(word.begin(), word.end(), [](char c) { return c > ' ' && c <= '~'; });
+            return std::ranges::all_of(word, [](char c) { return c > ' ' && c <= '~'; });
         };
         if (what == "ID" && words.size() == 2) return resp_of_number(id);
         if (what == "SETNAME" && words.size() == 3 && is_name(words[2])) return "+OK\r\n";

@@ -109,17 +109,16 @@ class ModelStore {
     /// Returns the number of members ahead of `name` in the queue.
     [[nodiscard]] std::int64_t rank_of(std::string_view key, std::string_view name) {
         const auto& members = find(key)->members;
-        const auto self = std::find_if(members.begin(), members.end(),
-                                       [&](const Member& member) { return member.name == name; });
-        return std::count_if(members.begin(), members.end(),
-                             [&](const Member& member) { return is_before(member, *self); });
+        const auto self =
+            std::ranges::find_if(members, [&](const Member& member) { return member.name == name; });
+        return std::ranges::count_if(members, [&](const Member& member) { return is_before(member, *self); });
     }
 
     /// Returns the members of a sorted set, in order.
     [[nodiscard]] std::vector<Member> members_of(std::string_view key) {
         const Entry* entry = find(key);
         std::vector<Member> members = entry == nullptr ? std::vector<Member>{} : entry->members;
-        std::sort(members.begin(), members.end(), is_before);
+        std::ranges::sort(members, is_before);
         return members;
     }
 
@@ -178,7 +177,7 @@ class ModelStore {
     [[nodiscard]] std::string first_member(std::string_view key) {
         const Entry* entry = find(key);
         if (entry == nullptr || entry->members.empty()) return {};
-        return std::min_element(entry->members.begin(), entry->members.end(), is_before)->name;
+        return std::ranges::min_element(entry->members, is_before)->name;
     }
 
     /// A waiter has the form "redlock:<40 hex digits> <number>".

@@ -220,13 +220,13 @@ class OpensslContextLoader {
     }
 
     static void check_path(std::string_view field, const std::string& path) {
-        if (path.find('\0') != std::string::npos) fail(field, path, "which contains a NUL byte");
+        if (path.contains('\0')) fail(field, path, "which contains a NUL byte");
     }
 
     /// OpenSSL finds certificates only by their hashed names. Without any, it would silently trust no CA.
     void check_directory() const {
         check_path("ca_directory", options_.ca_directory);
-        if (options_.ca_directory.find(':') != std::string::npos) {
+        if (options_.ca_directory.contains(':')) {
             fail("ca_directory", options_.ca_directory,
                  "which contains a ':'; OpenSSL would read it as two directories");
         }
@@ -292,7 +292,7 @@ class OpensslSessions {
                bool was_refused) {
         const std::unique_lock lock{mutex_, std::try_to_lock};
         if (!lock) return;
-        if (sessions_.size() >= max_size && sessions_.count(node) == 0) sessions_.erase(sessions_.begin());
+        if (sessions_.size() >= max_size && !sessions_.contains(node)) sessions_.erase(sessions_.begin());
         Entry& kept = sessions_[node];
         kept.session = std::move(session);
         kept.peer = peer;

@@ -258,7 +258,7 @@ class OpensslSession final : public TlsSession {
         constexpr std::array about_ours{SSL_AD_BAD_CERTIFICATE,     SSL_AD_UNSUPPORTED_CERTIFICATE,
                                         SSL_AD_CERTIFICATE_REVOKED, SSL_AD_CERTIFICATE_EXPIRED,
                                         SSL_AD_CERTIFICATE_UNKNOWN, SSL_AD_UNKNOWN_CA};
-        const bool is_about_ours = std::find(about_ours.begin(), about_ours.end(), alert) != about_ours.end();
+        const bool is_about_ours = std::ranges::contains(about_ours, alert);
         return joined({is_about_ours ? tls_fault::refuses_certificate : "TLS: it refuses the connection",
                        " (", description, ")"});
     }

@@ -36,8 +36,8 @@ struct CredentialsAnswer {
     constexpr std::size_t longest = credential_max;
     if (credentials.user.size() > longest) return "the user has more than 16384 bytes";
     if (credentials.password.size() > longest) return "the password has more than 16384 bytes";
-    if (credentials.user.find('\0') != std::string::npos) return "the user contains a NUL byte";
-    if (credentials.password.find('\0') != std::string::npos) return "the password contains a NUL byte";
+    if (credentials.user.contains('\0')) return "the user contains a NUL byte";
+    if (credentials.password.contains('\0')) return "the password contains a NUL byte";
     if (!credentials.user.empty() && credentials.password.empty())
         return "there is a user without a password";
     return {};

@@ -56,7 +56,7 @@ struct FoundWill {
         return Failure{errc::invalid_argument, joined({path_in_quotes(directory),
                                                        " cannot be read: ", words_for_error(error.value())})};
     }
-    std::sort(paths.begin(), paths.end());
+    std::ranges::sort(paths);
     return paths;
 }
 

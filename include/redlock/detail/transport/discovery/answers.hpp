@@ -2,6 +2,7 @@
 // Decides which seed's answer to trust.
 #pragma once
 
+#include <algorithm>
 #include <compare>
 #include <cstddef>
 #include <cstdint>
@@ -73,7 +74,7 @@ class SeedAnswers {
             return other.epoch == best_one.epoch && overlap(best_one.members, other.members) &&
                    (needs_address ? other.server != best_one.server : best_one.is_replaced_by(other));
         };
-        if (any_of(answers_, contradicts) && !is_majority(agreeing_with(best_one))) return false;
+        if (std::ranges::any_of(answers_, contradicts) && !is_majority(agreeing_with(best_one))) return false;
         return have_epochs() ? !is_behind(best_one) : is_majority(agreeing_with(best_one));
     }
 
@@ -94,8 +95,8 @@ class SeedAnswers {
    private:
     /// Returns true if both belong to one cluster. Sentinels list no members, so they always do.
     [[nodiscard]] static bool overlap(const Members& one, const Members& other) noexcept {
-        return one.empty() || other.empty() || any_of(one, [&](std::uint64_t member) {
-                   return std::binary_search(other.begin(), other.end(), member);
+        return one.empty() || other.empty() || std::ranges::any_of(one, [&](std::uint64_t member) {
+                   return std::ranges::binary_search(other, member);
                });
     }
     [[nodiscard]] std::size_t in_cluster_of(const Master& one) const {
@@ -113,7 +114,7 @@ class SeedAnswers {
 
     /// If any answer lacks its epoch, the epochs cannot show which seeds are cut off.
     [[nodiscard]] bool have_epochs() const {
-        return all_of(answers_, [](const Master& answer) { return answer.epoch >= 0; });
+        return std::ranges::all_of(answers_, [](const Master& answer) { return answer.epoch >= 0; });
     }
 
     /// The criteria for the best answer, the most important first.

@@ -11,7 +11,6 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/base/uri.hpp"
 #include "redlock/detail/transport/system.hpp"
@@ -26,7 +25,7 @@ using Members = std::vector<std::uint64_t>;  ///< see members_of()
 
 /// Appends `word` unless it is empty or already there.
 inline void add_once(std::vector<std::string>& words, std::string_view word) {
-    if (!word.empty() && !has_item(words, word)) words.emplace_back(word);
+    if (!word.empty() && !std::ranges::contains(words, word)) words.emplace_back(word);
 }
 
 /// One place at which the master may be reached.
@@ -71,7 +70,7 @@ struct Master {
 
     /// Returns true if the seeds have reported run IDs for the master, and `id` is a different one (R58).
     [[nodiscard]] bool excludes(std::string_view id) const noexcept {
-        return !id.empty() && !run_ids.empty() && !has_item(run_ids, id);
+        return !id.empty() && !run_ids.empty() && !std::ranges::contains(run_ids, id);
     }
 
     /// Adds an address, or another seed's vote for it, and keeps the order.

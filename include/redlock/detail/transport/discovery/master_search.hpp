@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "redlock/detail/base/format.hpp"
-#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/transport/discovery/master.hpp"
 #include "redlock/detail/transport/route.hpp"
@@ -27,7 +26,7 @@ class MasterSearch {
         const MasterAddress* best = nullptr;
         std::size_t fresh = 0;
         for (const MasterAddress& address : master.addresses) {
-            if (has_item(tried_, address.server)) continue;
+            if (std::ranges::contains(tried_, address.server)) continue;
             if (last_failure(address) == 0) ++fresh;
             if (best == nullptr || last_failure(address) < last_failure(*best)) best = &address;
         }
@@ -93,8 +92,7 @@ class MasterSearch {
         add_once(names_, master.hostname);
         add_once(names_, current_.server.host);
         for (const Endpoint::Seed& seed : route_.endpoint.seeds()) add_once(names_, seed.host);
-        std::rotate(names_.begin(), std::find(names_.begin(), names_.end(), route_.certificate_name),
-                    names_.end());
+        std::rotate(names_.begin(), std::ranges::find(names_, route_.certificate_name), names_.end());
     }
 
     /// Returns 0 if the address has not failed, and a larger number for a more recent failure.
