@@ -58,6 +58,13 @@ def sources_in(build, paths, is_quick):
 
 
 @functools.cache
+def tidy():
+    """clang-tidy may pick an older libstdc++ than clang++ does, because it reads no configuration file."""
+    start_file = subprocess.check_output(["clang++-22", "-print-file-name=crtbegin.o"], text=True)
+    return "clang-tidy-22", "--quiet", f"--extra-arg=--gcc-install-dir={os.path.dirname(start_file)}"
+
+
+@functools.cache
 def tidy_says(*arguments):
     return subprocess.check_output(["clang-tidy-22", *arguments], text=True)
 
@@ -75,13 +82,13 @@ def record_of(source):
                           capture_output=True, check=False)
     if done.returncode != 0:
         return None
-    words = [tidy_says("--version"), checks_for(source), *source.command, source.target, *source.depth]
+    words = [*tidy(), tidy_says("--version"), checks_for(source), *source.command, source.target, *source.depth]
     settings = os.fsencode("\n".join(words))
     return PASSED / hashlib.sha256((settings + done.stdout).replace(os.fsencode(ROOT), b"")).hexdigest()
 
 
 def passes_alone(source):
-    done = subprocess.run(["clang-tidy-22", "--quiet", *source.depth, source.path, *source.options], check=False,
+    done = subprocess.run([*tidy(), *source.depth, source.path, *source.options], check=False,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     if done.returncode != 0:
         os.write(1, done.stdout)
@@ -102,7 +109,7 @@ def pass_together(sources):
                 shutil.copy(ROOT / config, scratch / config)
         # After an #undef, readability-duplicate-include forgets the earlier includes.
         text.write_bytes(b"\n#undef REDLOCK_NEXT_FILE\n".join(source.path.read_bytes() for source in sources))
-        done = subprocess.run(["clang-tidy-22", "--quiet", *first.depth, text, "--", *first.command[1:], *folders],
+        done = subprocess.run([*tidy(), *first.depth, text, "--", *first.command[1:], *folders],
                               cwd=first.folder, capture_output=True, text=True, errors="replace", check=False)
     if done.returncode != 0:
         finding = re.search(r"error: (.*)", done.stdout)

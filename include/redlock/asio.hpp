@@ -226,7 +226,7 @@ class Operation {
     }
 
    private:
-    using Heap = typename std::allocator_traits<allocator_type>::template rebind_alloc<Operation>;
+    using Heap = std::allocator_traits<allocator_type>::template rebind_alloc<Operation>;
     using HeapTraits = std::allocator_traits<Heap>;
 
     [[nodiscard]] static Operation* to_heap(Operation&& operation) {
@@ -297,7 +297,7 @@ class Operation {
 /// progress. Destroying it ends them with errc::cancelled; existing Locks stay valid.
 template <class Executor = net::any_io_executor>
 class BasicRedlock {
-    using DefaultToken = typename net::default_completion_token<Executor>::type;
+    using DefaultToken = net::default_completion_token<Executor>::type;
     /// If this fails, the call lacks a completion token such as asio::use_awaitable.
     template <class Token>
     static constexpr bool has_token = !std::is_void_v<Token>;
@@ -324,9 +324,8 @@ class BasicRedlock {
 
     /// Converts the executor type, for use_awaitable.as_default_on(Redlock{...}).
     template <class Other>
-    // NOLINTNEXTLINE(google-explicit-constructor)
         requires std::convertible_to<Other, Executor>
-    BasicRedlock(BasicRedlock<Other>&& other)
+    BasicRedlock(BasicRedlock<Other>&& other)  // NOLINT(google-explicit-constructor)
         : executor_{other.executor_},
           locks_{std::exchange(other.locks_, nullptr)},
           pump_{std::exchange(other.pump_, nullptr)} {}

@@ -55,8 +55,8 @@ class FenceGuard {
     /// is one), or the Failure of admit(). If the action throws, the exception propagates and the token stays
     /// recorded, since the action may have written: smaller tokens are refused, and the same one may retry.
     template <class Action>
-    [[nodiscard]] auto apply(std::string_view resource, std::uint64_t token, Action action) ->
-        typename detail::GuardedResult<std::invoke_result_t<Action>>::Type {
+    [[nodiscard]] auto apply(std::string_view resource, std::uint64_t token, Action action)
+        -> detail::GuardedResult<std::invoke_result_t<Action>>::Type {
         return run(resource, token, Access::write, action);
     }
 
@@ -66,8 +66,8 @@ class FenceGuard {
     /// - errc::invalid_argument: the token is 0 or above fencing_token_max, or the call comes from an action
     ///   that writes the same resource with a smaller token.
     template <class Action>
-    [[nodiscard]] auto read(std::string_view resource, std::uint64_t token, Action action) ->
-        typename detail::GuardedResult<std::invoke_result_t<Action>>::Type {
+    [[nodiscard]] auto read(std::string_view resource, std::uint64_t token, Action action)
+        -> detail::GuardedResult<std::invoke_result_t<Action>>::Type {
         return run(resource, token, Access::read, action);
     }
 
@@ -85,7 +85,7 @@ class FenceGuard {
     }
 
    private:
-    enum class Access { read, write };
+    enum class Access : std::uint8_t { read, write };
 
     struct Largest {
         std::uint64_t seen = 0;
@@ -113,8 +113,8 @@ class FenceGuard {
     };
 
     template <class Action>
-    [[nodiscard]] auto run(std::string_view resource, std::uint64_t token, Access access, Action& action) ->
-        typename detail::GuardedResult<std::invoke_result_t<Action>>::Type {
+    [[nodiscard]] auto run(std::string_view resource, std::uint64_t token, Access access, Action& action)
+        -> detail::GuardedResult<std::invoke_result_t<Action>>::Type {
         const std::lock_guard lock{mutex_};
         if (auto refusal = note(resource, token, access)) return *std::move(refusal);
         const RunningAction this_action{actions_, {resource, token, access}};

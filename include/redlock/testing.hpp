@@ -36,6 +36,7 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
         throw std::invalid_argument{"redlock::testing: name at least one resource, or 1 to 1024 permits"};
     if (!resources.permits()) return resources.names();
     std::vector<std::string> keys;
+    keys.reserve(permits);
     for (std::size_t i = 0; i < permits; ++i) keys.push_back(permit_name(resources.names().front(), i));
     return keys;
 }
@@ -175,6 +176,7 @@ class Nodes {
     /// Returns the addresses, for the constructor of a Redlock.
     [[nodiscard]] std::vector<std::string> uris() const {
         std::vector<std::string> all;
+        all.reserve(nodes_.size());
         for (const Node& node : nodes_) all.push_back(node.uri());
         return all;
     }

@@ -2,6 +2,7 @@
 // Tests Result, Failure, Error and errc's error category.
 #include <gtest/gtest.h>
 
+#include <expected>
 #include <memory>
 #include <sstream>
 #include <string>
@@ -178,6 +179,64 @@ TEST(Result, of_a_lock_cannot_be_tested_as_a_temporary) {
     static_assert(can_be_tested<Result<int>&&> && can_be_asked<Result<int>&&>);
     if (auto lock = Result<Lock>{Failure{errc::contended}}) ADD_FAILURE();
     if (const auto lock = Result<Lock>{Lock{}}; !lock) ADD_FAILURE();
+}
+
+TEST(Result, converts_to_and_from_a_plain_expected) {
+    const std::expected<int, Failure> value = Result<int>{7};
+    EXPECT_EQ(Result<int>{value}.value(), 7);
+    const std::expected<bool, Failure> failure = Result<bool>{sample()};
+    ASSERT_FALSE(failure.has_value());
+    EXPECT_EQ(Result<bool>{failure}.error().message(), sample().message());
+    EXPECT_EQ(Result<void>{std::unexpected{sample()}}.error(), errc::contended);
+    EXPECT_EQ(Result<int>{sample()}.value_or(3), 3);
+}
+
+TEST(Result, and_then_continues_with_a_value_and_passes_a_failure_on) {
+    int calls = 0;
+    const auto halve = [&](int number) -> Result<std::string> {
+        ++calls;
+        if (number % 2 != 0) return Failure{errc::invalid_argument};
+        return std::to_string(number / 2);
+    };
+    EXPECT_EQ(Result<int>{8}.and_then(halve).value(), "4");
+    EXPECT_EQ(Result<int>{7}.and_then(halve).error(), errc::invalid_argument);
+    EXPECT_EQ(Result<int>{sample()}.and_then(halve).error().message(), sample().message());
+    EXPECT_EQ(calls, 2);
+    EXPECT_EQ(Result<void>{}.and_then([&] { return halve(2); }).value(), "1");
+    EXPECT_THROW(Result<void>{sample()}.and_then([] { return Result<void>{}; }).value(), Error);
+}
+
+TEST(Result, transform_changes_a_value_and_passes_a_failure_on) {
+    const auto twice = [](int number) { return 2.0 * number; };
+    static_assert(std::is_same_v<decltype(Result<int>{1}.transform(twice)), Result<double>>);
+    EXPECT_EQ(Result<int>{4}.transform(twice).value(), 8.0);
+    EXPECT_EQ(Result<int>{sample()}.transform(twice).error().message(), sample().message());
+    EXPECT_EQ(Result<void>{}.transform([] { return 5; }).value(), 5);
+    EXPECT_THROW(Result<int>{sample()}.transform([](int) {}).value(), Error);
+    // A failure must not become a success that holds false, nor false a failure.
+    EXPECT_FALSE(Result<int>{sample()}.transform([](int) { return true; }).has_value());
+    EXPECT_FALSE(Result<int>{1}.transform([](int) { return false; }).value());
+}
+
+TEST(Result, or_else_keeps_a_value_and_may_replace_a_failure) {
+    const auto zero_if_contended = [](const Failure& failure) -> Result<int> {
+        if (failure == errc::contended) return 0;
+        return failure;
+    };
+    EXPECT_EQ(Result<int>{4}.or_else(zero_if_contended).value(), 4);
+    EXPECT_EQ(Result<int>{sample()}.or_else(zero_if_contended).value(), 0);
+    EXPECT_EQ(Result<int>{Failure{errc::lost}}.or_else(zero_if_contended).error(), errc::lost);
+    EXPECT_TRUE(Result<void>{sample()}.or_else([](const Failure&) { return Result<void>{}; }));
+}
+
+TEST(Result, a_chain_moves_from_a_temporary_but_not_from_a_variable) {
+    using Owned = std::unique_ptr<int>;
+    Result<Owned> kept = Result<Owned>{std::make_unique<int>(6)}
+                             .or_else([](const Failure& failure) { return failure; })
+                             .and_then([](Owned owned) { return Result<Owned>{std::move(owned)}; })
+                             .transform([](Owned owned) { return owned; });
+    EXPECT_EQ(kept.transform([](Owned& owned) { return *owned; }).value(), 6);
+    EXPECT_NE(kept.value(), nullptr);
 }
 
 TEST(Result, does_not_turn_into_a_number_by_itself) {

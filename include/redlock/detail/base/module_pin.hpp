@@ -41,7 +41,7 @@ class ModulePin {
     }
     /// Another reference must exist, because dlclose() returns into this library's code.
     ~ModulePin() {
-        if (handle_ != nullptr) std::bit_cast<int (*)(void*)>(close_)(handle_);
+        if (handle_ != nullptr) reinterpret_cast<int (*)(void*)>(close_)(handle_);
     }
 
     [[nodiscard, gnu::visibility("hidden")]] static ModulePin take() noexcept {
@@ -64,7 +64,7 @@ class ModulePin {
    private:
     struct ExitKey {
         explicit ExitKey(void* close) noexcept
-            : exists{::pthread_key_create(&id, std::bit_cast<void (*)(void*)>(close)) == 0} {}
+            : exists{::pthread_key_create(&id, reinterpret_cast<void (*)(void*)>(close)) == 0} {}
         ExitKey(const ExitKey&) = delete;
         ExitKey& operator=(const ExitKey&) = delete;
         ~ExitKey() {

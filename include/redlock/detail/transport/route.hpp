@@ -31,8 +31,8 @@ struct NodeMemory final : Counted {
     HostPort identified_at{};        ///< where a server last had the run ID that the sentinels named
     std::string identified_as{};     ///< that run ID
     /// A call of Options::credentials that is in progress, or that finished too late for its connect.
-    typename System::CredentialsPtr credentials_call{};
-    typename System::CredentialsPtr sentinel_credentials_call{};
+    System::CredentialsPtr credentials_call{};
+    System::CredentialsPtr sentinel_credentials_call{};
     bool has_answered = false;  ///< a server has replied to a login, so the URI is right about TLS
 };
 
@@ -40,7 +40,7 @@ struct NodeMemory final : Counted {
 template <class System>
 struct CredentialsSource : KnownCredentials {
     const CredentialsFunction* function = nullptr;  ///< null if the credentials are those of the URI
-    typename System::CredentialsPtr& call;          ///< in the NodeMemory
+    System::CredentialsPtr& call;                   ///< in the NodeMemory
 };
 
 /// Belongs to one Connection and outlives its connect attempts.
@@ -110,7 +110,7 @@ struct Route {
 
     /// Starts a call of the source's function, or joins the node's current one: a node has one call at a
     /// time, however long it takes. Returns null if there is no function.
-    [[nodiscard]] typename System::CredentialsPtr ask_for(Source& source) {
+    [[nodiscard]] System::CredentialsPtr ask_for(Source& source) {
         if (source.function == nullptr) return nullptr;
         auto& call = source.call;
         if (!call || !is_usable(call)) call = system.ask_for_credentials(*source.function, endpoint);
@@ -119,8 +119,7 @@ struct Route {
     }
 
     /// Returns false while `call` runs. Otherwise resets it, and updates `source` or sets `error`.
-    [[nodiscard]] static bool take(Source& source, typename System::CredentialsPtr& call,
-                                   std::string& error) {
+    [[nodiscard]] static bool take(Source& source, System::CredentialsPtr& call, std::string& error) {
         const auto answer = call->outcome();
         if (!answer) return false;
         const auto finished = std::move(call);  // keeps `answer` alive
@@ -142,7 +141,7 @@ struct Route {
 
    private:
     [[nodiscard]] static Source source_of(Credentials in_uri, const CredentialsFunction& function,
-                                          typename System::CredentialsPtr& call) {
+                                          System::CredentialsPtr& call) {
         const bool uses_function = function && in_uri.password.empty();
         return {KnownCredentials{std::move(in_uri)}, uses_function ? &function : nullptr, call};
     }
@@ -154,14 +153,14 @@ struct Route {
 
     /// Credentials that arrived too late for one connect serve the next, which may come minutes later. If
     /// they have expired by then, that login fails and the next one asks again.
-    [[nodiscard]] bool is_usable(const typename System::CredentialsPtr& call) const {
+    [[nodiscard]] bool is_usable(const System::CredentialsPtr& call) const {
         constexpr std::chrono::minutes max_age{10};
         const auto answer = call->outcome();
         return !answer || (answer->error.empty() && system.now() - answer->at <= max_age);
     }
 
     Source sentinel_credentials_;
-    typename System::CredentialsPtr refresh_{};
+    System::CredentialsPtr refresh_{};
 };
 
 }}}  // namespace redlock::detail
