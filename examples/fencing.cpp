@@ -151,9 +151,9 @@ Settings parse(int argc, char** argv) {
         if (i + 1 == argc) throw std::invalid_argument{option + " needs a value (see --help)"};
         (option == "--postgres" ? settings.postgres : settings.why_no_postgres) = argv[i + 1];
     }
-    constexpr const char* not_built = "this program was built without libpq (libpq-dev on Debian and Ubuntu)";
-    if (!has_postgres && !settings.postgres.empty()) throw std::invalid_argument{not_built};
-    if (!has_postgres) settings.why_no_postgres = not_built;
+    if (has_postgres) return settings;
+    settings.why_no_postgres = "this program was built without libpq (libpq-dev on Debian and Ubuntu)";
+    if (!settings.postgres.empty()) throw std::invalid_argument{settings.why_no_postgres};
     return settings;
 }
 

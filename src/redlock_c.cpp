@@ -273,7 +273,7 @@ class Shutdown {
     }
 
    private:
-    enum class Request { none, under_way, made };
+    enum class Request : std::uint8_t { none, under_way, made };
 
     /// A forked child must destroy none of these.
     struct Relay {

@@ -160,6 +160,7 @@ bool report_gaps(const Scan& scan, std::size_t quorum) {
 
 std::string json_of(const Scan& scan, const std::vector<std::string>& locks, bool is_complete) {
     std::vector<std::string> nodes;
+    nodes.reserve(scan.nodes.size());
     for (const NodeReport& node : scan.nodes) {
         nodes.push_back(
             json::object({{"endpoint", json::text(node.endpoint)}, {"error", json::text(node.detail)}}));
