@@ -117,8 +117,8 @@ TEST(Fairness, R74_there_is_one_head_start_for_each_permit_and_each_rival) {
 TEST(Fairness, R74_a_local_grant_does_not_count_as_a_rise_of_the_counter) {
     Fairness fairness;
     fairness.on_reply({0, 7, at(0ms), at(0ms), Rivals{100ms, 1}});
-    fairness.on_release({0, 8, at(1ms), at(1ms)}, false, false);
-    fairness.on_release({1, 9, at(2ms), at(2ms)}, false, false);
+    fairness.on_release({0, 8, at(1ms), at(1ms)}, false);
+    fairness.on_release({1, 9, at(2ms), at(2ms)}, false);
     EXPECT_EQ(fairness.head_starts()[0].counter, 8);
 }
 
