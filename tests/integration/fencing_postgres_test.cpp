@@ -26,6 +26,7 @@
 #include "support/places.hpp"
 #include "support/postgres_server.hpp"
 #include "support/redis_server.hpp"
+#include "support/stored.hpp"
 
 namespace redlock::test {
 namespace {
@@ -455,7 +456,7 @@ bool admits_reader(PostgresSession& session, const std::string& resource, std::u
     return has_read(session, resource, token);
 }
 
-/// Each test has a schema of its own, with the fence table of 0.2.0 and a row of data.
+/// Each test has a schema of its own, with the fence table that 0.2.0 wrote and a row of data.
 class FencedPostgresReaders : public FencedPostgresAt {
    public:
     void SetUp() override {
@@ -466,7 +467,7 @@ class FencedPostgresReaders : public FencedPostgresAt {
         PostgresSession session = connect();
         session.run("CREATE SCHEMA " + schema);
         session.run("SET client_min_messages TO error");
-        session.run(postgres_fence_table);
+        load_table(session, stored_by("0.2") / "postgres.sql");
         session.run("CREATE TABLE stock AS SELECT 'old'::text AS state");
     }
 
@@ -587,6 +588,50 @@ TEST_P(FencedPostgresReaders, R50_an_open_reader_blocks_nobody_and_is_refused_if
 }
 
 INSTANTIATE_TEST_SUITE_P(Isolation, FencedPostgresReaders, isolation_levels(), name_of_level);
+
+// --- the tables that releases have stored ------------------------------------------------------------------
+
+/// Loads the table into a new schema, and runs what a program runs at its start.
+void open_stored(PostgresSession& session, const std::string& release, const std::string& purpose) {
+    const std::string schema = "\"" + purpose + " of " + release + "\"";
+    session.run("CREATE SCHEMA " + schema);
+    session.run("SET search_path TO " + schema);
+    load_table(session, stored_by(release) / "postgres.sql");
+    session.run(postgres_fence_table);
+}
+
+TEST_F(FencedPostgres, the_table_of_each_release_refuses_late_tokens_and_can_take_readers) {
+    for (const char* release : {"0.1", "0.2", "0.3", "0.7"}) {
+        SCOPED_TRACE(release);
+        PostgresSession session{*server};
+        open_stored(session, release, "writers");
+        EXPECT_FALSE(admits(session, "written", stored_writer - 1));
+        EXPECT_TRUE(admits(session, "written", stored_writer));
+        EXPECT_TRUE(admits(session, "written", stored_writer + 1));
+        session.run(postgres_read_setup);
+        EXPECT_FALSE(admits_reader(session, "written", stored_writer));
+        EXPECT_TRUE(admits_reader(session, "written", stored_writer + 3));
+        EXPECT_TRUE(admits_reader(session, "written", stored_writer + 2));
+        EXPECT_FALSE(admits(session, "written", stored_writer + 2));
+        EXPECT_TRUE(admits(session, "written", stored_writer + 3));
+        EXPECT_FALSE(admits_reader(session, "written", stored_writer + 2));
+    }
+}
+
+TEST_F(FencedPostgres, a_stored_readers_row_tells_its_token_from_the_writers) {
+    for (const char* release : {"0.3", "0.7"}) {
+        SCOPED_TRACE(release);
+        PostgresSession session{*server};
+        open_stored(session, release, "readers");
+        session.run(postgres_read_setup);
+        EXPECT_FALSE(admits_reader(session, "read", stored_writer - 1));
+        EXPECT_TRUE(admits_reader(session, "read", stored_writer));
+        EXPECT_FALSE(admits(session, "read", stored_reader - 1));
+        // Only the release's trigger records this write.
+        EXPECT_TRUE(admits(session, "read", stored_reader));
+        EXPECT_FALSE(admits_reader(session, "read", stored_reader - 1));
+    }
+}
 
 }  // namespace
 }  // namespace redlock::test

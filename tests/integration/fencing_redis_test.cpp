@@ -518,7 +518,6 @@ std::string verdict_on(const Result<hiredis::ReplyPtr>& reply) {
     return std::string{to_string(reply.error().code())}.append(": ").append(reply.error().message());
 }
 
-// fence_prologue is the text of 0.2.0, so these writers are those of that release.
 TEST_F(FencedRedis, R50_every_sequence_of_reads_and_writes_follows_the_rule) {
     const auto admits = [&](const std::string& name, bool is_write, std::uint64_t token) {
         const auto reply = is_write ? hiredis::fenced(*connection, name, token, {"SET", key, "data"})

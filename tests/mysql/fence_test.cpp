@@ -21,6 +21,7 @@
 #include "support/eventually.hpp"
 #include "support/mysql_server.hpp"
 #include "support/redis_server.hpp"
+#include "support/stored.hpp"
 
 namespace redlock::test {
 namespace {
@@ -142,6 +143,20 @@ TEST_F(FencedMysql, sessions_may_create_the_table_at_once_and_again) {
     EXPECT_TRUE(recipe_writes(session, "a", 2));
     session.run(mysql_fence_table);
     EXPECT_FALSE(recipe_writes(session, "a", 1));
+}
+
+TEST_F(FencedMysql, the_table_of_each_release_refuses_late_tokens_and_admits_the_others) {
+    const MysqlSession session = connect();
+    for (const char* release : {"0.5", "0.7"}) {
+        SCOPED_TRACE(release);
+        session.run("DROP TABLE redlock_fence");
+        load_table(session, stored_by(release) / "mysql.sql");
+        session.run(mysql_fence_table);
+        EXPECT_FALSE(recipe_writes(session, "written", stored_writer - 1));
+        EXPECT_TRUE(recipe_writes(session, "written", stored_writer));
+        EXPECT_TRUE(recipe_writes(session, "written", stored_writer + 1));
+        EXPECT_FALSE(recipe_writes(session, "written", stored_writer));
+    }
 }
 
 // Some drivers turn warnings into errors.
