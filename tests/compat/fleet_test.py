@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Runs a released client, built from the git history, beside the current one on the same nodes.
+"""Runs a client of the last release, built from the git history, beside the current one on the same nodes.
 
-  fleet_test.py COMMIT FORMAT SCRATCH NEW_CLIENT CLOCK_SHIM
+  fleet_test.py COMMIT SCRATCH NEW_CLIENT CLOCK_SHIM
 
 old_client.py builds the released client in SCRATCH. The exit status is 77 if the checkout does not have the commit.
 """
@@ -22,30 +22,16 @@ import unittest
 
 import old_client
 
-COMMIT, _, SCRATCH, NEW_CLIENT, CLOCK_SHIM = sys.argv[1:6]
+COMMIT, SCRATCH, NEW_CLIENT, CLOCK_SHIM = sys.argv[1:5]
 OLD_CLIENT = f"{SCRATCH}/client"
 PATIENCE = 30
 NAME = "orders/1"
 
-FORMAT = int(sys.argv[2])
-IS_FORMAT_1 = FORMAT == 1
-
-
-def only_if(applies):
-    """Drops a test that says nothing about this release. A skip would mean that something went untested."""
-    return lambda test: test if applies else None
-
-
-needs_format_3 = only_if(FORMAT >= 3)  # readers, permits, marks and lists
-needs_format_5 = only_if(FORMAT >= 5)  # writes leading zeros, and head starts in waiters' numbers
-needs_format_6 = only_if(FORMAT >= 6)  # writes and reads the pool size in the number of a waiter for a permit
-
-# These are the rights that each release documents, and those that docs/reference/upgrading.md adds.
+# These are the rights that the last release documents.
 RIGHTS = ("on >secret ~orders/* ~{orders/* &redlock:* +set +get +del +exists +pttl +pexpire +time +eval +evalsha "
           "+script|load +zadd +zrem +publish +subscribe +info +client|id +client|setname +client|kill +select "
-          + {1: "+zpopmin", 2: "+zrange +zrank"}.get(FORMAT, "+zrange +zrank ~redlock-lists ~redlock-since"))
-MIGRATION_RIGHTS = "+zrange +zrank"
-QUEUE = "{orders/1}:queue" if IS_FORMAT_1 else "{orders/1}:redlock-queue"
+          "+zrange +zrank ~redlock-lists ~redlock-since")
+QUEUE = "{orders/1}:redlock-queue"
 COUNTER = QUEUE.replace("queue", "fence")
 
 
@@ -116,11 +102,8 @@ class FleetCase(unittest.TestCase):
         for node in self.nodes:
             self.start(server, "--port", "0", "--unixsocket", node, "--save", "", clock=clock)
         wait_until(lambda: all(query(node, "PING") == "+PONG" for node in self.nodes))
-        self.set_rights(RIGHTS)
-
-    def set_rights(self, rights):
         for node in self.nodes:
-            self.assertEqual(query(node, "ACL", "SETUSER", "locks", *rights.split()), "+OK")
+            self.assertEqual(query(node, "ACL", "SETUSER", "locks", *RIGHTS.split()), "+OK")
 
     def start_client(self, program, flags, uris, hours_ahead):
         clock = tempfile.mkdtemp(dir=self.folder) if hours_ahead else None
@@ -133,9 +116,6 @@ class FleetCase(unittest.TestCase):
         return self.start_client(OLD_CLIENT, flags, uris, hours_ahead)
 
     def new_client(self, *flags, uris=None, hours_ahead=0):
-        if IS_FORMAT_1:
-            self.set_rights(MIGRATION_RIGHTS)
-            flags += ("migrated",)
         return self.start_client(NEW_CLIENT, flags, uris, hours_ahead)
 
     def both_orders(self):
@@ -157,7 +137,7 @@ class FleetCase(unittest.TestCase):
         wait_until(lambda: query(self.nodes[0], "ZCARD", QUEUE) == f":{place}")
 
     def force_raise(self, holder):
-        """Makes a client of format 5 raise its ceiling, and returns that. All nodes have it with a leading zero."""
+        """Makes the client raise its ceiling, and returns that. All nodes have it with a leading zero."""
         wait_until(lambda: all(query(node, "EXISTS", NAME) == ":1" for node in self.nodes))
         first, last = self.nodes[0], self.nodes[-1]
         query(last, "SET", COUNTER, str(int(query(last, "GET", COUNTER)) + 1000))
@@ -192,7 +172,7 @@ class Fleet(FleetCase):
         for node, other in zip(self.nodes, self.nodes[1:] + self.nodes[:1]):
             before = int(query(node, "GET", COUNTER))
             query(node, "DEL", NAME)
-            # From 0.5 on, a process whose attempts keep getting in the way only probes, so each needs a new one.
+            # A process whose attempts keep getting in the way only probes, so each needs a new one.
             wait_until(lambda: ask(self.old_client(), "try").startswith("contended")
                        and int(query(node, "GET", COUNTER)) > before)
             wait_until(lambda: ask(holder, "extend") == "" and query(node, "GET", NAME) == query(other, "GET", NAME))
@@ -241,23 +221,8 @@ class Fleet(FleetCase):
         new = self.new_client()
         tokens += [self.take_turn(new), self.take_turn(old)]
         old.kill()
-        self.set_rights("-zpopmin")
         tokens += [self.take_turn(new), self.take_turn(self.new_client())]
         self.assertEqual(tokens, sorted(set(tokens)))
-
-    @only_if(IS_FORMAT_1)
-    def test_without_the_suffixes_tokens_fall_behind(self):
-        self.start_nodes(3)
-        self.assertGreater(self.take_turn(self.old_client()), self.take_turn(self.start(NEW_CLIENT, self.uris)))
-
-    @only_if(IS_FORMAT_1)
-    def test_without_the_rights_nobody_is_woken(self):
-        self.start_nodes(1)
-        new = self.start(NEW_CLIENT, self.uris, "migrated")
-        self.assertGreater(int(ask(new, "wait")), 0)
-        self.enqueue(self.old_client("never_polls"))
-        self.assertEqual(ask(new, "unlock"), "")
-        self.assertEqual(query(self.nodes[0], "ZCARD", QUEUE), ":1")
 
 
 class NewLeadingZero(FleetCase):
@@ -307,27 +272,22 @@ class NewLeadingZero(FleetCase):
                 query(node, "SET", COUNTER, f"0{counter}")
             self.assertRegex(ask(other, "extend"), result)
 
-    @needs_format_3
     def test_a_reader_counts_on(self):
         self.assertEqual(self.take_over("read", -1)[1], self.ceiling + 1)
 
-    @needs_format_3
     def test_readers_share_the_floor(self):
         other, token = self.take_over("read", 0)
-        zero = "0" if FORMAT < 5 else ""  # earlier readers copy the counter's text
-        self.assertRegex(query(self.nodes[0], "GET", NAME), f"^redlock:readers {zero}{self.ceiling} ")
+        self.assertRegex(query(self.nodes[0], "GET", NAME), f"^redlock:readers {self.ceiling} ")
         self.assertEqual(ask(other, "readers"), "1")
         self.assertEqual(int(ask(self.holder, "read")), token)
         self.assertEqual(ask(other, "unlock"), "")
         self.release(self.holder)
 
 
-@needs_format_5
 class OldLeadingZero(NewLeadingZero):
     raising_client, other_client = FleetCase.old_client, FleetCase.new_client
 
 
-@needs_format_5
 class WaitersNumbers(FleetCase):
     """A waiter's number says how long a head start it needs. The client whose release notifies it leaves it that."""
 
@@ -353,7 +313,7 @@ class WaitersNumbers(FleetCase):
         return serial
 
     def test_a_new_holder_yields_a_permit_to_an_old_waiter(self):
-        self.assertEqual(self.check(self.new_client, self.old_client, "permit") // 10**8, 5002 if FORMAT >= 6 else 0)
+        self.assertEqual(self.check(self.new_client, self.old_client, "permit") // 10**8, 5002)
 
     def test_an_old_holder_yields_a_permit_to_a_new_waiter(self):
         self.assertEqual(self.check(self.old_client, self.new_client, "permit") // 10**8, 5002)
@@ -365,7 +325,6 @@ class WaitersNumbers(FleetCase):
         self.check(self.old_client, self.new_client)
 
 
-@needs_format_6
 class PoolSizes(FleetCase):
     """The release of a permit skips the waiters whose pool is too small for it. They keep their places."""
 
@@ -394,7 +353,6 @@ class PoolSizes(FleetCase):
         self.check(self.old_client, self.new_client)
 
 
-@needs_format_3
 class MarksAndLists(FleetCase):
     """The nodes have a clock of their own, because both keys matter only on servers that have run for a while."""
 
@@ -452,9 +410,9 @@ class MarksAndLists(FleetCase):
         self.lists_show_the_stranger(self.new_client, self.old_client)
 
 
-def main(*tests):
+def main():
     old_client.skip_without(COMMIT)
-    unittest.main(argv=[sys.argv[0], *tests])
+    unittest.main(argv=sys.argv[:1])
 
 
 if __name__ == "__main__":

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Mixes released and current writers, readers and holders of permits. The arguments are those of fleet_test.py."""
 
-from fleet_test import IS_FORMAT_1, NAME, FleetCase, answer, ask, main, needs_format_3, only_if
+from fleet_test import NAME, FleetCase, answer, ask, main
 
 
 class OldWriterAndNewReaders(FleetCase):
@@ -37,7 +37,6 @@ class OldWriterAndNewReaders(FleetCase):
     def test_they_alternate_if_the_old_clock_is_behind(self):
         self.alternate(hours_ahead=-1)
 
-    @only_if(not IS_FORMAT_1)  # readers do not support its queue
     def test_a_waiting_writer_keeps_more_readers_out_and_the_last_reader_wakes_it(self):
         self.start_nodes(1)
         writer = self.writer("never_polls")
@@ -53,9 +52,8 @@ class OldWriterAndNewReaders(FleetCase):
         self.assertEqual(ask(writer, "unlock"), "")
         self.assertGreater(int(ask(late, "read")), written)
 
-    @only_if(not IS_FORMAT_1)  # readers do not support its queue
     def test_the_release_of_a_writer_lets_all_waiting_readers_in(self):
-        # A release of 0.2 notifies only one waiter. These readers never poll, and none unlocks.
+        # These readers never poll, and none unlocks.
         self.start_nodes(1)
         writer, readers = self.writer(), [self.reader("never_polls") for _ in range(3)]
         written = int(ask(writer, "wait"))
@@ -77,12 +75,10 @@ class OldWriterAndNewReaders(FleetCase):
         self.assertEqual(self.fenced(reader, "fenced_read", 19), "-FENCED 20")
 
 
-@needs_format_3
 class NewWriterAndOldReaders(OldWriterAndNewReaders):
     writer, reader = OldWriterAndNewReaders.reader, OldWriterAndNewReaders.writer
 
 
-@needs_format_3
 class ReadersOfBothReleases(FleetCase):
     def test_they_read_together_and_the_last_keeps_writers_out(self):
         self.start_nodes(1)
@@ -125,7 +121,6 @@ class ReadersOfBothReleases(FleetCase):
             self.assertEqual(self.fenced(second, "fenced_read", written - 1), f"-FENCED {written}")
 
 
-@needs_format_3
 class PermitsOfBothReleases(FleetCase):
     """The pool has two permits."""
 

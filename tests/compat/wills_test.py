@@ -7,7 +7,7 @@ import os
 import shutil
 import tempfile
 
-from fleet_test import QUEUE, FleetCase, answer, ask, main, needs_format_5, query, send, wait_until
+from fleet_test import QUEUE, FleetCase, answer, ask, main, query, send, wait_until
 
 
 class OldWillAndNewExecutor(FleetCase):
@@ -61,19 +61,16 @@ class OldWillAndNewExecutor(FleetCase):
         self.assertEqual(ask(self.heir, "execute_wills", self.wills), "0")
         self.assertEqual(ask(adopter, "extend"), "")
 
-    def check_leading_zero(self):
+    def test_it_frees_a_lock_whose_counters_have_a_leading_zero(self):
         int(ask(self.owner, "try"))
         ceiling = self.force_raise(self.owner)
         self.kill_owner()
         self.assertEqual(ask(self.heir, "execute_wills", self.wills), "1")
         self.assertGreater(int(ask(self.heir, "try")), ceiling)
 
-    test_it_frees_a_lock_whose_counters_have_a_leading_zero = needs_format_5(check_leading_zero)
-
 
 class NewWillAndOldExecutor(OldWillAndNewExecutor):
     holder, executor = OldWillAndNewExecutor.executor, OldWillAndNewExecutor.holder
-    test_it_frees_a_lock_whose_counters_have_a_leading_zero = OldWillAndNewExecutor.check_leading_zero
 
 
 if __name__ == "__main__":
