@@ -15,21 +15,35 @@
 #include <optional>
 #include <random>
 #include <stop_token>
+#include <string>
 #include <thread>
 #include <utility>
 #include <vector>
 
-#include "chaos/features.hpp"
 #include "chaos/mailbox.hpp"
 #include "chaos/section.hpp"
 #include "chaos/shared_state.hpp"
 #include "redlock/redlock.hpp"
+#include "redlock/will.hpp"
 
 namespace redlock::chaos {
 namespace {
 
 using namespace std::chrono_literals;
 using std::chrono::milliseconds;
+
+// Names beyond the end of `is_read` are written.
+Resources resources_of(const std::vector<std::string>& names, const std::vector<bool>& is_read) {
+    std::vector<ResourceAccess> accesses(names.size());
+    for (std::size_t i = 0; i < names.size(); ++i) accesses[i] = {names[i], i < is_read.size() && is_read[i]};
+    return accesses;
+}
+
+// Returns true if the lock reads any of its resources.
+bool reads(const Lock& lock) {
+    return std::ranges::any_of(lock.resources(),
+                               [&](const std::string& name) { return lock.is_shared(name); });
+}
 
 // Detects that a reader has joined another of this process, or that a writer was passed the lock, by the
 // token of the last lease on each resource.
@@ -93,9 +107,9 @@ class Worker {
         how.renew = one_in(2);
         how.wait = up_to(one_in(4) ? longest_wait : longest_wait / 20);
         how.stop = stop_;
-        const bool keeps = has_readers && (one_in(10) || settings_.defects.at_least);
+        const bool keeps = one_in(10) || settings_.defects.at_least;
         const milliseconds at_least = keeps ? up_to(200ms) : 0ms;
-        if (!settings_.defects.at_least) set_at_least(how, at_least);
+        if (!settings_.defects.at_least) how.at_least = at_least;
         has_at_least_ = at_least > 0ms && !settings_.defects.at_least;
         constexpr milliseconds rounding = 2ms;
         kept_until_ = at_least > 0ms ? time_now() + ns(at_least - rounding) : 0;
@@ -103,16 +117,15 @@ class Worker {
     }
 
     [[nodiscard]] Resources some_resources() {
-        if (has_readers && one_in(6))
-            return any_permit(pool_name, permit_count + (settings_.defects.permits ? 1 : 0));
-        std::vector<bool> is_read{has_readers && one_in(2)};
+        if (one_in(6)) return one_of(pool_name, permit_count + (settings_.defects.permits ? 1 : 0));
+        std::vector<bool> is_read{one_in(2)};
         // Most readers want one of two resources, so that they meet.
         std::vector<std::string> names{
             resource_name(random_() % (is_read.front() && !one_in(4) ? 2 : ordinary_count))};
         const auto other = resource_name(random_() % ordinary_count);
         if (one_in(6) && other != names.front()) {
             names.push_back(other);
-            is_read.push_back(has_readers && one_in(2));
+            is_read.push_back(one_in(2));
         }
         return resources_of(names, is_read);
     }
@@ -151,10 +164,11 @@ class Worker {
     void adopt(const Handoff& handoff, bool is_of_the_dead) {
         const LockOptions how = some_options();
         enter(Activity::adopting);
-        auto lock =
-            one_in(2) ? locks_.adopt(handoff, how) : locks_.adopt(resources_of(handoff), handoff.token, how);
+        auto lock = one_in(2)
+                        ? locks_.adopt(handoff, how)
+                        : locks_.adopt(resources_of(handoff.resources, handoff.shared), handoff.token, how);
         ++(lock ? shared_->counts.adopted : shared_->counts.adoptions_failed);
-        if (lock && reads(handoff)) ++shared_->counts.readers_adopted;
+        if (lock && !handoff.shared.empty()) ++shared_->counts.readers_adopted;
         if (lock && is_of_the_dead) ++shared_->counts.adopted_from_the_dead;
         if (lock) hold(*lock, how);
     }
@@ -165,8 +179,7 @@ class Worker {
         shared_->note_acquisition(slot_, time_now());
         if (reads(lock)) ++shared_->counts.read;
         if (is_permit) ++shared_->counts.permits;
-        if (!has_readers) ++shared_->counts.by_release;
-        const bool shares = has_readers && !is_permit && one_in(5);
+        const bool shares = !is_permit && one_in(5);
         const bool hands_over = one_in(8);
         if (hands_over) kept_until_ = 0;  // detach() overrides at_least
         if (!run_section(lock, how, shares ? 0 : kept_until_)) return;
@@ -200,9 +213,9 @@ class Worker {
 
     [[nodiscard]] bool go_on_reading(Lock& lock, const LockOptions& how) {
         const std::uint64_t token = lock.fencing_token();
-        const bool wrote = !reads(lock, lock.resource());
+        const bool wrote = !lock.is_shared(lock.resource());
         enter(Activity::sharing);
-        if (!share(lock)) {
+        if (!lock.share()) {
             ++shared_->counts.shares_failed;
             return false;
         }
@@ -265,7 +278,7 @@ Options client_options(const ClientSettings& settings) {
     options.reconnect_max = 200ms;
     options.restart_quarantine = settings.quarantine;
     options.client_name = "chaos-" + std::to_string(settings.client);
-    if (settings.has_will()) set_will(options, settings.wills);
+    if (settings.has_will()) options.will = will_in(settings.wills);
     return options;
 }
 
@@ -287,7 +300,9 @@ void keep_executing_wills(const ClientSettings& settings, SharedMemory& shared, 
     std::mutex mutex;
     std::condition_variable_any nobody;
     for (std::unique_lock turn{mutex}; !stop.stop_requested();) {
-        shared->counts.freed_by_wills += free_the_dead(locks, settings.wills);
+        const Result<std::size_t> freed = execute_wills(locks, settings.wills);
+        // This throws if a will is refused: a kill at any moment must leave a whole file.
+        if (freed || freed.error() != errc::unreachable) shared->counts.freed_by_wills += freed.value();
         nobody.wait_for(turn, stop, milliseconds{random() % 200}, [] { return false; });
     }
 }

@@ -39,7 +39,6 @@ void Clients::start(std::size_t index) {
     test::Command command{{std::filesystem::read_symlink("/proc/self/exe"), "client"},
                           {},
                           output_file(settings.directory, index)};
-    if (index == client_count - 1 && !released_.empty()) command.arguments = {released_};
     for (auto& argument : settings.arguments()) command.arguments.push_back(std::move(argument));
     clients_.at(index).process.start(command);
     clients_.at(index).is_expected_to_run = true;

@@ -7,7 +7,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "chaos/plan.hpp"
@@ -23,10 +22,8 @@ class Clients {
     // client holds the mutex of a guarded counter.
     static constexpr std::chrono::seconds hang_after{20};
 
-    // All clients get these settings, each with its own number and seed. The last one runs
-    // `released`, unless that is empty.
-    Clients(const ClientSettings& common, SharedState& shared, std::string released)
-        : settings_{common}, shared_{shared}, released_{std::move(released)} {}
+    // All clients get these settings, each with its own number and seed.
+    Clients(const ClientSettings& common, SharedState& shared) : settings_{common}, shared_{shared} {}
 
     // Applies to clients that are started from now on.
     void set_quarantine(std::chrono::milliseconds quarantine) { settings_.quarantine = quarantine; }
@@ -63,7 +60,6 @@ class Clients {
 
     ClientSettings settings_;
     SharedState& shared_;
-    std::string released_;
     std::uint64_t started_ = 0;
     std::uint64_t covered_kills_ = 0;
     std::array<Client, client_count> clients_;

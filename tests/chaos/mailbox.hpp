@@ -12,7 +12,6 @@
 #include <string>
 #include <system_error>
 
-#include "chaos/features.hpp"
 #include "chaos/settings.hpp"
 #include "redlock/redlock.hpp"
 
@@ -35,8 +34,7 @@ class Mailbox {
         const auto name = sender_ + "." + std::to_string(worker) + "." + std::to_string(number);
         std::ofstream file{directory_ / ("part." + name)};
         if (!(file << handoff.str()).flush()) throw CannotRun{"cannot write a hand-over: is the disk full?"};
-        std::filesystem::rename(directory_ / ("part." + name),
-                                directory_ / ("from." + name + (reads(handoff) ? ".reader" : "")));
+        std::filesystem::rename(directory_ / ("part." + name), directory_ / ("from." + name));
     }
 
     // Returns a handoff that another client has sent, if there is one.
@@ -44,7 +42,6 @@ class Mailbox {
         for (const auto& entry : std::filesystem::directory_iterator{directory_}) {
             const std::string name = entry.path().filename();
             if (!name.starts_with("from.") || name.starts_with("from." + sender_ + ".")) continue;
-            if (!has_readers && name.ends_with(".reader")) continue;
             const std::filesystem::path mine = directory_ / ("taken." + std::to_string(worker));
             std::error_code taken_by_another;
             std::filesystem::rename(entry.path(), mine, taken_by_another);

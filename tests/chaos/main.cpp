@@ -21,10 +21,9 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr const char* usage =
-    "usage: redlock_chaos [--seconds N] [--seed N] [--released PROGRAM] [--break DEFECT]...\n"
+    "usage: redlock_chaos [--seconds N] [--seed N] [--break DEFECT]...\n"
     "  --seconds N  how long nodes and clients suffer, 3 or more (60)\n"
     "  --seed N     the faults of an earlier run, which has printed its seed\n"
-    "  --released P one of the clients is this program of an earlier release; see with_release.sh\n"
     "  --break D    a deliberate defect of the clients: quorum, fence, validity, permits, share, at_least,\n"
     "               crash or hang\n"
     "Exit status: 0, all checks passed; 1, one did not; 2, it could not be run; 130, interrupted.\n";
@@ -41,8 +40,6 @@ std::optional<RunSettings> parse(const std::vector<std::string>& arguments) {
             settings.lasts = std::chrono::seconds{*n};
         } else if (arguments[i] == "--seed" && n) {
             settings.seed = *n;
-        } else if (arguments[i] == "--released" && !value.empty()) {
-            settings.released = value;
         } else if (arguments[i] != "--break" || !settings.defects.set(value)) {
             return std::nullopt;
         }

@@ -6,8 +6,6 @@
 #include <limits>
 #include <stdexcept>
 
-#include "chaos/features.hpp"
-
 namespace redlock::chaos {
 
 std::string resource_name(std::size_t index) {
@@ -27,7 +25,7 @@ Section::Section(SharedMemory& shared, std::size_t worker, const Defects& defect
     : shared_{shared}, slot_{shared->workers.at(worker)}, worker_{worker}, defects_{defects}, lock_{lock} {
     for (const std::string& name : lock.resources()) {
         holds_.push_back({resource_index(name), lock.fencing_token(name),
-                          reads(lock, name) ? Access::read : Access::write});
+                          lock.is_shared(name) ? Access::read : Access::write});
     }
     if (token != 0) holds_.front().token = token;
     const Nanoseconds now = time_now();

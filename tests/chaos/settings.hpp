@@ -66,7 +66,7 @@ struct ClientSettings {
     std::string wills;
     std::vector<std::string> nodes;  // URIs
 
-    // The last two clients have none, and one of them may be of an earlier release.
+    // The last two clients have none.
     [[nodiscard]] bool has_will() const { return client + 2 < client_count && !defects.quorum; }
 
     // Returns the command-line arguments that follow the program's name and "client".

@@ -117,8 +117,7 @@ struct Counts {
     Count became_readers{0};
     Count shares_failed{0};
     Count permits{0};
-    Count kept{0};        // releases before the end of at_least
-    Count by_release{0};  // acquisitions by the client of an earlier release
+    Count kept{0};  // releases before the end of at_least
     Count contended{0};
     Count unreachable{0};
     Count failed_otherwise{0};

@@ -35,8 +35,7 @@ Supervisor::Supervisor(const RunSettings& settings, const EndSignals& signals)
       shared_{directory_.path().string(), SharedMemory::Open::create},
       clients_{{0, settings.seed, 0ms, settings.defects, directory_.path().string(), wills_.path().string(),
                 nodes_.uris()},
-               *shared_,
-               settings.released} {
+               *shared_} {
     ::signal(SIGPIPE, SIG_IGN);  // hiredis may write to a connection that a server has closed
     std::filesystem::create_directory(directory_.path() / "handoffs");
 }
@@ -207,7 +206,6 @@ void Supervisor::expect_every_feature() {
         expect("freed a lock by a will", counts.freed_by_wills);
         expect("adopted a dead holder's lock", counts.adopted_from_the_dead);
     }
-    if (!settings_.released.empty()) expect("of the earlier release got a lock", counts.by_release);
 }
 
 void Supervisor::violate(const std::string& what) {
@@ -249,7 +247,6 @@ void Supervisor::report() {
     };
     std::printf("clients:\n");
     line("acquisitions, adoptions among them", counts.acquired);
-    line("… by the client of an earlier release", counts.by_release);
     line("… of permits", counts.permits);
     line("… of readers", counts.read);
     line("… that joined a reader of their process", counts.joined);

@@ -26,7 +26,6 @@ struct RunSettings {
     std::chrono::seconds lasts{60};
     std::uint64_t seed = 0;
     Defects defects;
-    std::string released;  // the program of a client that was built from an earlier release, if any
 };
 
 class Supervisor {
