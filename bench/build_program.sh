@@ -7,7 +7,7 @@ set -euo pipefail
 
 out=$1 version=$2 source=$3
 program=$(basename "$source" .cpp)
-read -r -a compiler <<<"${CXX:-$(command -v clang++ || echo c++)}"
+read -r -a compiler <<<"${CXX:-$(command -v clang++-22 || echo g++)}"
 mkdir -p "$out/$version"
 root=.
 if [[ $version != tree ]]; then

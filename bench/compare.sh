@@ -21,7 +21,7 @@
 set -euo pipefail
 
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/.."
-release=e654e3a # 0.4
+release=$(bench/last_release.sh)
 out=build/compare
 setup=yes
 parts=

@@ -3,13 +3,13 @@
 # Measures the cost of compiling a file that uses the library: user time and peak memory of the compiler, as
 # medians and as ratios to those of a baseline, which includes only hiredis and standard headers.
 #
-#   bench/compile_cost.sh    g++ and clang++ if installed, -O0 and -O2, all three modes, five runs
+#   bench/compile_cost.sh    g++ and clang++-22 if installed, -O0 and -O2, all three modes, five runs
 #   --runs N                 runs N times
 #   --compiler NAME          uses this compiler (may be repeated)
 #   --level OPTION           uses this optimisation level, such as -O0 (may be repeated)
 #   --program NAME           measures one program of bench/compile_cost/, such as second_file (may be repeated)
 #   --before DIR             also measures the older checkout DIR, alternating with ours, and prints our cost
-#                            divided by its cost. If it has no compiled mode, its header-only cost is used
+#                            divided by its cost
 #   --at-most RATIO          with --before: fails if our header-only user time is more than RATIO times theirs
 #   --markdown               prints the table as markdown
 #
@@ -59,12 +59,6 @@ while [[ $# -gt 0 ]]; do
 done
 
 # --- the measurements -----------------------------------------------------------------------------------
-
-# modes_of <include directory>: lists the modes that these headers support.
-modes_of() {
-    echo header-only
-    [[ ! -e $1/redlock/src.hpp ]] || echo compiled
-}
 
 # measure <name of the headers> <include directory> <compiler> <level> <mode> <program>: adds a line to results.
 measure() {
@@ -125,21 +119,21 @@ for program in "${programs[@]}"; do
 done
 command -v python3 >/dev/null || refuse 'python3 is not installed'
 if [[ ${#compilers[@]} -eq 0 ]]; then
-    for compiler in g++ clang++; do
+    for compiler in g++ clang++-22; do
         if command -v "$compiler" >/dev/null; then compilers+=("$compiler"); fi
     done
-    [[ ${#compilers[@]} -gt 0 ]] || refuse 'neither g++ nor clang++ is installed'
+    [[ ${#compilers[@]} -gt 0 ]] || refuse 'neither g++ nor clang++-22 is installed'
 fi
 for compiler in "${compilers[@]}"; do
     command -v "$compiler" >/dev/null || refuse "$compiler is not installed"
 done
 
-mapfile -t modes < <(modes_of include)
+modes=(header-only compiled)
 modes_before=()
 if [[ -n $before ]]; then
     [[ ! -e $before/include/redlock/redlock.hpp ]] || before=$before/include
     [[ -e $before/redlock/redlock.hpp ]] || refuse "$before does not contain the redlock headers"
-    mapfile -t modes_before < <(modes_of "$before")
+    modes_before=("${modes[@]}")
 fi
 
 scratch=$(mktemp -d)
@@ -151,11 +145,7 @@ export CCACHE_DISABLE=1
 python3 -B tools/single_header.py "$scratch/single/redlock"
 echo '#include "redlock.hpp"' >"$scratch/single/redlock/mutex.hpp"
 
-if [[ " ${modes[*]} " == *' compiled '* ]]; then
-    check_no_hiredis
-else
-    echo 'compiled: skipped, there is no include/redlock/src.hpp' >&2
-fi
+check_no_hiredis
 for ((run = 1; run <= runs; ++run)); do
     measure_all_once
 done

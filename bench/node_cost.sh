@@ -3,7 +3,7 @@
 # Counts a node's instructions per operation, for this library and the classic Redlock, and prints Markdown.
 #
 #   bench/node_cost.sh     takes under a minute after the build
-#   --against COMMIT       measures that commit too: release 0.3 or later
+#   --against COMMIT       measures that commit too
 #   --out DIR              where the builds are kept (default: build/node_cost)
 #
 # The exit status is 1 if a limit is missed, and 2 if it cannot be run. The limits apply to Redis 7.0.

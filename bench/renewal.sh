@@ -3,14 +3,14 @@
 # Measures how well renewed locks are kept, and prints Markdown.
 #
 #   bench/renewal.sh [PART]...   runs these parts, or `cells`:
-#     cells                      those of bench/renewal/cells.txt, beside releases 0.5 and 0.4; about six minutes
-#     slow                       the rows of bench/renewal/slow.txt, beside the same releases; about eight minutes
+#     cells                      those of bench/renewal/cells.txt, beside the last release; about four minutes
+#     slow                       the rows of bench/renewal/slow.txt, beside the last release; about six minutes
 #     storm                      200 Redlocks while a node restarts or flaps; about 45 s
 #     idle                       the processor time of one renewed lock; 20 s
 #     load                       the largest number of locks that are renewed on time; about four minutes
 #   --only REGEX                 only the cells or rows whose names match
-#   --tree-only                  runs `slow` without the releases
-#   --against COMMIT           runs `slow` beside that commit instead
+#   --tree-only                  runs `slow` without the release
+#   --against COMMIT             runs `cells` and `slow` beside that commit instead
 #   --out DIR                    where the builds are kept (default: build/renewal)
 #
 # The exit status is 1 if a part misses its target, and 2 if it cannot be run.
@@ -18,9 +18,8 @@
 set -euo pipefail
 
 cd "$(dirname "$0")/.."
-releases=(0c266a1b e654e3a)
-frugal_release=e654e3a # the measure for processor time
-slow_versions=(tree "${releases[@]}")
+against=$(bench/last_release.sh)
+tree_only=no
 out=build/renewal
 only=
 parts=()
@@ -56,7 +55,7 @@ cell_row() {
     local version result lost refused ours verdict=ok
     local -A missing percent
     printf '| %s ' "$@"
-    for version in tree "${releases[@]}"; do
+    for version in tree "$against"; do
         result=$(timeout --foreground 60 "$out/$version/cell" "${@:2}") ||
             give_up "the cell $1 ended with status $? for $version"
         read -r lost refused "percent[$version]" <<<"$result"
@@ -67,21 +66,21 @@ cell_row() {
         if ((ours > lost + refused)); then verdict=WORSE status=1; fi
     done
     printf '| %s ' "$verdict"
-    if ((${missing[$frugal_release]} > 0)); then
+    if ((${missing[$against]} > 0)); then
         echo '| | no target |'
     else
-        judge_time "${percent[tree]}" "${percent[$frugal_release]}" || status=1
+        judge_time "${percent[tree]}" "${percent[$against]}" || status=1
     fi
 }
 
 cells() {
     local chosen version cell
     chosen=$(choose bench/renewal/cells.txt)
-    for version in tree "${releases[@]}"; do build "$version" cell; done
+    for version in tree "$against"; do build "$version" cell; done
     printf 'Locks lost, and the share of a core that the client uses:\n\n'
-    printf '| %s ' cell locks width 'round trips, ms' 'spread, ms' fault 'this tree' "${releases[@]}" losses \
-        "time ÷ $frugal_release" 'at most 1.1'
-    printf '|\n|---|--:|--:|---|--:|---|--:|--:|--:|---|--:|---|\n'
+    printf '| %s ' cell locks width 'round trips, ms' 'spread, ms' fault 'this tree' "$against" losses \
+        "time ÷ $against" 'at most 1.1'
+    printf '|\n|---|--:|--:|---|--:|---|--:|--:|---|--:|---|\n'
     while read -r -a cell; do cell_row "${cell[@]}"; done <<<"$chosen"
 }
 
@@ -117,7 +116,7 @@ slow_row() {
 slow() {
     local chosen version row compiler
     chosen=$(choose bench/renewal/slow.txt)
-    read -r -a compiler <<<"${CXX:-$(command -v clang++ || echo c++)}"
+    read -r -a compiler <<<"${CXX:-$(command -v clang++-22 || echo g++)}"
     for version in "${slow_versions[@]}"; do
         build "$version" slow
         "${compiler[@]}" -std=c++23 -shared -fPIC tests/support/disk_shim.cpp -o "$out/$version/disk_shim.so" ||
@@ -134,13 +133,13 @@ slow() {
 while (($# > 0)); do
     case $1 in
         cells | slow | storm | idle | load) parts+=("$1") ;;
-        --tree-only) slow_versions=(tree) ;;
+        --tree-only) tree_only=yes ;;
         --only | --out | --against)
             [[ -n ${2:-} ]] || give_up "$1 needs a value"
             case $1 in
                 --only) only=$2 ;;
                 --out) out=$2 ;;
-                --against) slow_versions=(tree "$2") ;;
+                --against) against=$2 ;;
             esac
             shift
             ;;
@@ -149,6 +148,8 @@ while (($# > 0)); do
     esac
     shift
 done
+slow_versions=(tree)
+[[ $tree_only == yes ]] || slow_versions+=("$against")
 
 for part in "${parts[@]:-cells}"; do
     if [[ $part == cells ]]; then

@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Measures contended locks, readers and permits beside releases 0.3 and 0.4, and prints medians and ratios.
+# Measures contended locks, readers and permits beside the last release, and prints medians and ratios.
+# Each row must reach 0.95 of its rate.
 #
 #   bench/waiting.sh   runs the rows goodput/, passing/, processes/, brief/, crowds/ and mixed/
 #   --only REGEX       only the rows whose names match
-#   --against COMMIT   compares every row with this commit instead; the least ratio is then 0.95
+#   --against COMMIT   compares with this commit instead
 #   --turns N          how often each version runs each row (default: 3); a turn takes a little over two minutes
 #   --out DIR          where the builds and turns.txt are kept (default: build/waiting)
 #
@@ -17,7 +18,7 @@ cd "$(dirname "$0")/.."
 export REDLOCK_BENCH_WINDOW_MS=${REDLOCK_BENCH_WINDOW_MS:-750}
 out=build/waiting
 only=
-against=
+against=$(bench/last_release.sh)
 turns=3
 
 give_up() {
@@ -54,9 +55,9 @@ done
 [[ $turns =~ ^[1-9][0-9]*$ ]] || give_up "--turns needs a number above zero, not '$turns'"
 
 build tree
-chosen=$("$out/tree/row" | awk -v only="$only" -v against="$against" 'against != "" { $2 = against; $4 = 0.95 } $1 ~ only')
+chosen=$("$out/tree/row" | awk -v only="$only" -v against="$against" '$1 ~ only { print $1, against, $2, 0.95 }')
 [[ -n $chosen ]] || give_up "no row matches '$only'; $out/tree/row lists them"
-while read -r release; do build "$release"; done < <(cut -d' ' -f2 <<<"$chosen" | sort -u)
+build "$against"
 for ((turn = 1; turn <= turns; ++turn)); do
     echo "turn $turn of $turns" >&2
     while read -r -a row; do measure "$turn" "${row[@]}"; done <<<"$chosen"

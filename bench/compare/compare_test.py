@@ -67,7 +67,7 @@ class Tables(unittest.TestCase):
             row(OURS, "C++", "no fencing", rate_64=[900, 900, 900]), row(rate_64=[130, 260, 390]),
             row(RELEASE, rate_64=[100, 200, 100]), row("other", rate_64=[800, 800, 800]),
             row("peer", "Node.js", rate_64=[10, 10, 999]), row("peer", "Node.js", "tuned", rate_64=[66, 132, 198])])
-        self.assertIn("| 1.3 (1.3–3.9) | at least 1.3 | met |", text)
+        self.assertIn("| 1.3 (1.3–3.9) | at least 0.95 | met |", text)
         self.assertIn("peer 1.0 (tuned) | 2.0 | at least 2 | MISSED by 1.5 % |", text)
 
     def test_a_rival_that_lacks_a_turn_leaves_no_verdict(self) -> None:

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// This library, for compare.py; it also compiles with the headers of release 0.4. If the variable WILLS is
+// This library, for compare.py; it also compiles with the last release. If the variable WILLS is
 // set, it has a will in that directory. "tuned" turns off fencing and notices, which the other Redlock
 // clients lack.
 #include <chrono>

@@ -13,7 +13,7 @@ import servers
 
 HERE = pathlib.Path(__file__).resolve().parent
 OURS = "this library"
-RELEASE = "release 0.4"
+RELEASE = "the last release"
 BY_HAND = "`SET NX PX` over hiredis"
 NEW_NAMES, ONE_NAME, HOLDERS, ONE_SERVER = PARTS = ("new-names", "one-name", "holders", "one-server")
 

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Does the same as second_file.cpp with the smaller header. The single header and releases before 0.4 lack
-// it.
+// Does the same as second_file.cpp with the smaller header. The single header lacks it.
 #if __has_include(<redlock/interface.hpp>)
 #include <redlock/interface.hpp>
 #else

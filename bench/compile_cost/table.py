@@ -37,7 +37,7 @@ class Costs:
         return self.medians["now", compiler, level, "-", BASELINE]
 
     def before(self, compiler, level, mode, program):
-        """Returns the cost of the older headers, or their header-only cost if they have no compiled mode."""
+        """Returns the cost of the older headers, or their header-only cost if that mode was not measured."""
         of_mode = self.medians.get(("before", compiler, level, mode, program))
         return of_mode or self.medians.get(("before", compiler, level, "header-only", program))
 

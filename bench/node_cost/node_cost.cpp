@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Prints one line per operation, with tabs between its name, the node's instructions for the classic Redlock,
-// and those for this library. This file also compiles with the headers of releases from 0.3 on.
+// and those for this library. This file also compiles with the last release.
 #include <chrono>
 #include <cstddef>
 #include <cstdio>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs one cell of cells.txt. Prints the locks that were lost, those that were not granted, and the
-// percentage of a core that the client used. This file also compiles with the headers of earlier releases.
+// percentage of a core that the client used. This file also compiles with the last release.
 #include <algorithm>
 #include <atomic>
 #include <chrono>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs one row of slow.txt: takes renewed locks on three fast nodes, makes the nodes slow, and counts the
-// losses. slow_setting.hpp has the arguments. This file also compiles with the headers of earlier releases.
+// losses. slow_setting.hpp has the arguments. This file also compiles with the last release.
 #include <sys/resource.h>
 
 #include <algorithm>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Measures one row of bench/waiting.sh on new servers. It also compiles with the headers of 0.3 and 0.4.
+// Measures one row of bench/waiting.sh on new servers. It also compiles with the last release.
 //
-//   row        lists the rows: name, release to compare with, rate that is judged, and least ratio
+//   row        lists the rows: name, and the rate that is judged
 //   row NAME   prints the grants and the changes of holder per second
 #include <chrono>
 #include <cstddef>
@@ -29,13 +29,9 @@ namespace {
 using namespace std::chrono_literals;
 using Uris = std::vector<std::string>;
 
-constexpr const char* grants_of_0_3 = "a76b7b8 grants 0.8";
-constexpr const char* grants_of_0_4 = "e654e3a grants 0.95";
-constexpr const char* changes_of_0_4 = "e654e3a changes 0.95";
-
 struct Row {
     std::string name;
-    std::string target;
+    std::string judged;
     std::function<Rates(const Uris&)> measure;
     std::chrono::microseconds round_trip{0};  // 0: no proxy
     std::size_t nodes = 5;
@@ -46,8 +42,7 @@ Row goodput(const Setting& setting, int load) {
         const Tally tally = OpenLoop::run(setting, load * setting.capacity_per_s(), uris, "hot");
         return Rates{static_cast<double>(tally.granted_waits_ms.size()) / Seconds{setting.window()}.count()};
     };
-    return {"goodput/" + setting.name + "/x" + std::to_string(load), grants_of_0_4, measure,
-            setting.round_trip};
+    return {"goodput/" + setting.name + "/x" + std::to_string(load), "grants", measure, setting.round_trip};
 }
 
 Row passing(const std::string& path, std::chrono::microseconds round_trip, std::size_t threads) {
@@ -56,11 +51,11 @@ Row passing(const std::string& path, std::chrono::microseconds round_trip, std::
         const auto take = [&] { return locks.lock("hot", {.ttl = 10s, .wait = forever}).value(); };
         return Rates{race(threads, take, [](Lock& lock) { lock.unlock(); }).per_s};
     };
-    return {"passing/" + path + "/T" + std::to_string(threads), grants_of_0_4, measure, round_trip};
+    return {"passing/" + path + "/T" + std::to_string(threads), "grants", measure, round_trip};
 }
 
-Row processes(const std::string& name, const char* target, const Contenders& who) {
-    return {name, target, [=](const Uris& uris) { return race_processes(who, uris); }};
+Row processes(const std::string& name, const char* judged, const Contenders& who) {
+    return {name, judged, [=](const Uris& uris) { return race_processes(who, uris); }};
 }
 
 Row mixed(const std::string& path, std::chrono::microseconds round_trip, unsigned reads_percent) {
@@ -68,8 +63,7 @@ Row mixed(const std::string& path, std::chrono::microseconds round_trip, unsigne
         Redlock locks{uris};
         return Rates{read_and_write(locks, "hot", reads_percent).per_s};
     };
-    return {"mixed/" + path + "/reads" + std::to_string(reads_percent), grants_of_0_3, measure, round_trip,
-            3};
+    return {"mixed/" + path + "/reads" + std::to_string(reads_percent), "grants", measure, round_trip, 3};
 }
 
 std::vector<Row> all_rows() {
@@ -81,16 +75,15 @@ std::vector<Row> all_rows() {
         for (const std::size_t threads : {2U, 8U, 64U}) rows.push_back(passing(path, round_trip, threads));
     }
     Contenders eight{.processes = 8, .threads = 1, .resources = "hot", .hold = 1ms};
-    rows.push_back(processes("processes/fenced", changes_of_0_4, eight));
+    rows.push_back(processes("processes/fenced", "changes", eight));
     eight.fencing = false;
-    rows.push_back(processes("processes/plain", changes_of_0_4, eight));
+    rows.push_back(processes("processes/plain", "changes", eight));
     Contenders brief{.processes = 3, .threads = 1, .resources = "hot", .hold = 1ms, .rivals_rest = 5ms};
-    rows.push_back(processes("brief/fenced", grants_of_0_4, brief));
+    rows.push_back(processes("brief/fenced", "grants", brief));
     brief.fencing = false;
-    rows.push_back(processes("brief/plain", grants_of_0_4, brief));
-    rows.push_back(
-        processes("crowds/lock", grants_of_0_4, {.processes = 2, .threads = 8, .resources = "hot"}));
-    rows.push_back(processes("crowds/permits", grants_of_0_4,
+    rows.push_back(processes("brief/plain", "grants", brief));
+    rows.push_back(processes("crowds/lock", "grants", {.processes = 2, .threads = 8, .resources = "hot"}));
+    rows.push_back(processes("crowds/permits", "grants",
                              {.processes = 2, .threads = 8, .resources = one_of("hot", 4), .hold = 1ms}));
     for (const auto& [path, round_trip] : {std::pair{"loopback", 0us}, std::pair{"2ms", 2000us}}) {
         for (const unsigned reads_percent : {50U, 90U})
@@ -116,7 +109,7 @@ Rates run(const std::string& name) {
 int main(int argc, char** argv) try {
     redlock::bench::exit_unless_optimised("row");
     if (argc == 1) {
-        for (const auto& row : redlock::bench::all_rows()) std::cout << row.name << ' ' << row.target << '\n';
+        for (const auto& row : redlock::bench::all_rows()) std::cout << row.name << ' ' << row.judged << '\n';
         return 0;
     }
     const auto rates = redlock::bench::run(argv[1]);
