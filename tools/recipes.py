@@ -19,7 +19,7 @@ from single_header import version_of
 ROOT = Path(__file__).resolve().parents[1]
 CHECKOUT_BLOCK = r"(?ms)^ *# checkout \{\n.*?^ *# \}\n"
 # Conan Center allows version ranges only for a list of packages. OpenSSL is on it, and hiredis is not.
-CONAN_HIREDIS = "hiredis/1.2.0"
+CONAN_HIREDIS = "hiredis/1.5.1"
 
 
 @dataclass

@@ -58,7 +58,7 @@ class RedlockConan(ConanFile):
         if str(self.settings.os) not in ("Linux", "Macos", "FreeBSD"):
             raise ConanInvalidConfiguration(f"{self.ref} supports only Linux, macOS and FreeBSD")
         compiler = self.settings.compiler
-        oldest = {"gcc": "11", "clang": "14", "apple-clang": "16"}.get(str(compiler))
+        oldest = {"gcc": "16", "clang": "22"}.get(str(compiler))
         if oldest and Version(str(compiler.version)) < oldest:
             raise ConanInvalidConfiguration(f"{self.ref} needs {compiler} {oldest} or later")
 

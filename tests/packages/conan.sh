@@ -52,7 +52,7 @@ END
 }
 
 conan profile detect
-stand_in hiredis 1.2.0 '"hiredis"'
+stand_in hiredis 1.5.1 '"hiredis"'
 stand_in openssl 3.0.0 '"ssl", "crypto"'
 settings=(-s compiler.cppstd=23 -s build_type=Debug -c "tools.cmake.cmake_layout:test_folder=$PWD/test")
 

@@ -92,7 +92,7 @@ def main():
             getattr(package, step)()
         header = (ROOT / "include/redlock/version.hpp").read_text(encoding="utf-8")
         assert package.version == re.search(r'REDLOCK_VERSION "(.*)"', header)[1]
-        assert standards == [20] and requirements[0].startswith("hiredis/")
+        assert standards == [23] and requirements[0].startswith("hiredis/")
         assert package.cpp_info.components["core"].properties["cmake_target_name"] == "redlock::redlock"
         assert (pathlib.Path(package.package_folder) / "licenses" / "LICENSE").is_file()
         assert {path.name for path in pathlib.Path(package.package_folder).glob("res/*")} == {"rules.yml", "dashboard.json"}

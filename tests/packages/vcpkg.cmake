@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Runs the port as vcpkg does, with stubs that mimic vcpkg's functions. Call it with -DOUT=<new folder>, and
 # optionally with -DFEATURES=<list> and with -DPORT_DIR=<a release's port whose URL starts with file://>.
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 
 get_filename_component(project "${CMAKE_CURRENT_LIST_DIR}/../.." ABSOLUTE)
 set(CURRENT_PORT_DIR "${project}/packaging/vcpkg/ports/redlock")
