@@ -16,8 +16,28 @@ if(TARGET redlock_compiled) # saves compiling the library again
   list(APPEND objects $<TARGET_OBJECTS:redlock_compiled>)
 endif()
 
+set(header "${PROJECT_SOURCE_DIR}/include/redlock/c.h")
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${header}")
+file(STRINGS "${header}" declarations REGEX "^[a-z][^(]*[ *]redlock_[a-z0-9_]+[(]")
+string(REGEX MATCHALL "redlock_[a-z0-9_]+[(]" functions "${declarations}")
+string(REPLACE "(" "" functions "${functions}")
+
 add_library(redlock_c SHARED ${objects})
+redlock_carry_runtime(redlock_c)
+# A C compiler does not link the C++ runtime, and CMake adds it only in a project that enables CXX.
+set(redlock_cxx_runtime stdc++ m)
+if(redlock_has_static_runtime)
+  redlock_bundle_runtime("${PROJECT_BINARY_DIR}/redlock-c.o" "${objects}" "${functions}")
+  set(objects "${PROJECT_BINARY_DIR}/redlock-c.o")
+  set(redlock_cxx_runtime m)
+elseif(REDLOCK_HAS_LIBCXX)
+  set(redlock_cxx_runtime c++ m)
+endif()
 add_library(redlock_c_static STATIC ${objects})
+foreach(library IN LISTS redlock_cxx_runtime)
+  target_link_libraries(redlock_c_static PRIVATE "$<$<NOT:$<LINK_LANGUAGE:CXX>>:-l${library}>")
+endforeach()
+
 foreach(name IN ITEMS c c_static)
   add_library(redlock::${name} ALIAS redlock_${name})
   target_include_directories(redlock_${name} INTERFACE "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>"
@@ -37,34 +57,19 @@ if(TARGET redlock::tls)
                                                  "$<IF:$<TARGET_EXISTS:OpenSSL::Crypto>,OpenSSL::Crypto,crypto>")
 endif()
 
-# A C compiler does not link the C++ runtime, and CMake adds it only in a project that enables CXX.
-include(CheckCXXSymbolExists)
-check_cxx_symbol_exists(_LIBCPP_VERSION cstddef REDLOCK_HAS_LIBCXX)
-set(redlock_cxx_runtime stdc++ m)
-if(REDLOCK_HAS_LIBCXX)
-  set(redlock_cxx_runtime c++ m)
-endif()
-foreach(library IN LISTS redlock_cxx_runtime)
-  target_link_libraries(redlock_c_static PRIVATE "$<$<NOT:$<LINK_LANGUAGE:CXX>>:-l${library}>")
-endforeach()
-
 # The shared library exports only the functions of c.h. Hidden visibility leaves the standard library's templates.
-set(header "${PROJECT_SOURCE_DIR}/include/redlock/c.h")
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${header}")
-file(STRINGS "${header}" declarations REGEX "^[a-z][^(]*[ *]redlock_[a-z0-9_]+[(]")
-string(REGEX MATCHALL "redlock_[a-z0-9_]+[(]" functions "${declarations}")
 set(exports "${PROJECT_BINARY_DIR}/redlock-c.exports")
 # Its threads may outlive their client, so dlclose() must not unload it. macOS never unloads a library that has
 # thread-local variables, as ours does.
 if(APPLE)
-  string(REGEX REPLACE "([a-z0-9_]+)[(];?" "_\\1\n" text "${functions}")
+  string(REGEX REPLACE "([a-z0-9_]+);?" "_\\1\n" text "${functions}")
   include(CheckLinkerFlag)
   check_linker_flag(CXX LINKER:-exported_symbol,_main REDLOCK_CAN_LIST_EXPORTS) # the linker of zig cannot
   if(REDLOCK_CAN_LIST_EXPORTS)
     target_link_options(redlock_c PRIVATE "LINKER:-exported_symbols_list,${exports}")
   endif()
 else()
-  string(REPLACE "(" "" text "{ global: ${functions}; local: *; };\n")
+  set(text "{ global: ${functions}; local: *; };\n")
   target_link_options(redlock_c PRIVATE "LINKER:--version-script,${exports}" LINKER:-z,nodelete)
 endif()
 file(CONFIGURE OUTPUT "${exports}" CONTENT "${text}")

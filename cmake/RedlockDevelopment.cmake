@@ -70,11 +70,7 @@ endfunction()
 function(redlock_program name)
   cmake_parse_arguments(PARSE_ARGV 1 arg "COMPILED" "" "")
   add_executable(${name} ${arg_UNPARSED_ARGUMENTS})
-  if(arg_COMPILED)
-    redlock_use(${name} COMPILED)
-  else()
-    redlock_use(${name})
-  endif()
+  redlock_use(${name} ${ARGN})
 endfunction()
 
 # redlock_unity(<target>): with REDLOCK_UNITY, compiles the target as one translation unit. Most of a file's compile

@@ -29,11 +29,6 @@ function(redlock_list_static_dependencies result)
 endfunction()
 
 redlock_list_static_dependencies(redlock_pc_private_libs)
-string(TOUPPER "CMAKE_CXX_FLAGS_${CMAKE_BUILD_TYPE}" config_flags)
-set(redlock_c_has_thread_sanitizer FALSE)
-if("${CMAKE_CXX_FLAGS} ${${config_flags}} -fsanitize=${REDLOCK_SANITIZE}" MATCHES "-fsanitize=[a-z,-]*thread")
-  set(redlock_c_has_thread_sanitizer TRUE)
-endif()
 foreach(file IN ITEMS redlock-c.pc redlock-c-prebuilt.cmake)
   configure_file("${PROJECT_SOURCE_DIR}/cmake/${file}.in" "${PROJECT_BINARY_DIR}/${file}" @ONLY)
 endforeach()
@@ -45,24 +40,9 @@ install(
   EXPORT redlock-c-targets
   LIBRARY COMPONENT redlock-c NAMELINK_COMPONENT redlock-c-dev
   ARCHIVE COMPONENT redlock-c-dev)
-install(
-  EXPORT redlock-c-targets
-  NAMESPACE redlock::
-  DESTINATION "${REDLOCK_INSTALL_CMAKEDIR}"
-  COMPONENT redlock-c-dev)
-install(
-  FILES "${PROJECT_BINARY_DIR}/redlock-c-prebuilt.cmake"
-  DESTINATION "${REDLOCK_INSTALL_CMAKEDIR}"
-  COMPONENT redlock-c-dev)
-install(
-  FILES "${PROJECT_BINARY_DIR}/redlock-c.pc"
-  DESTINATION "${REDLOCK_INSTALL_PKGCONFIGDIR}"
-  COMPONENT redlock-c-dev)
+redlock_export(redlock-c redlock-c-dev)
+install(FILES "${PROJECT_BINARY_DIR}/redlock-c-prebuilt.cmake" DESTINATION "${REDLOCK_INSTALL_CMAKEDIR}" COMPONENT redlock-c-dev)
+install(FILES "${PROJECT_BINARY_DIR}/redlock-c.pc" DESTINATION "${REDLOCK_INSTALL_PKGCONFIGDIR}" COMPONENT redlock-c-dev)
 install(CODE [[else()
   message(STATUS "Skipping libredlock-c, which has not been built")
 endif()]] ALL_COMPONENTS)
-
-export(
-  EXPORT redlock-c-targets
-  NAMESPACE redlock::
-  FILE "${PROJECT_BINARY_DIR}/redlock-c-targets.cmake")

@@ -36,6 +36,15 @@ set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON)
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY ">=")
 set(CPACK_POST_BUILD_SCRIPTS "${CMAKE_CURRENT_LIST_DIR}/RedlockDebianScripts.cmake")
 
+# dpkg-shlibdeps reads the system's libstdc++, and would ask for one that is too old to start our code.
+if(NOT REDLOCK_HAS_LIBCXX)
+  set(CPACK_DEBIAN_REDLOCK_PACKAGE_DEPENDS "libstdc++6 (>= 16)")
+  if(NOT redlock_has_static_runtime)
+    set(CPACK_DEBIAN_REDLOCK-C_PACKAGE_DEPENDS "${CPACK_DEBIAN_REDLOCK_PACKAGE_DEPENDS}")
+    set(CPACK_DEBIAN_TOOLS_PACKAGE_DEPENDS "${CPACK_DEBIAN_REDLOCK_PACKAGE_DEPENDS}")
+  endif()
+endif()
+
 # Makes the component a package that is named after the target's SONAME, and sets redlock_runtime to a dependency on it.
 macro(redlock_package_shared_library component target description)
   string(TOUPPER ${component} upper)

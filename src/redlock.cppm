@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The library as a C++20 module: `import redlock;` replaces the headers. It omits the macros, TLS, Asio,
-// metrics, formatters, wills, signals and production.hpp, whose headers you can include alongside it. It is
-// compiled with REDLOCK_COMPILED and linked with redlock.cpp, so importers compile no library code. With
-// clang++ before 17, a program that uses co_await must include <coroutine> itself.
+// The library as a module: `import redlock;` replaces the headers. It omits the macros, TLS, Asio, metrics,
+// formatters, wills and the test nodes, whose headers you can include before it. It is compiled with
+// REDLOCK_COMPILED and linked with redlock.cpp, so importers compile no library code.
 module;
 
 #include <redlock/async.hpp>
@@ -12,8 +11,10 @@ module;
 #include <redlock/leader.hpp>
 #include <redlock/mutex.hpp>
 #include <redlock/observer.hpp>
+#include <redlock/production.hpp>
 #include <redlock/redlock.hpp>
 #include <redlock/shards.hpp>
+#include <redlock/signals.hpp>
 
 export module redlock;
 
@@ -51,6 +52,12 @@ using redlock::forever;
 using redlock::LockOptions;
 using redlock::Options;
 using redlock::RetryPolicy;
+
+// services
+using redlock::production_options;
+using redlock::Settings;
+using redlock::stop_on_signals;
+using redlock::TlsOptions;
 
 // results
 using redlock::errc;

@@ -33,6 +33,7 @@
 #include "redlock/detail/api/standard_error.hpp"
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/sanitizer_warning.hpp"
 #include "redlock/detail/base/system_errors.hpp"
 #include "redlock/detail/base/threads.hpp"
 #include "redlock/detail/base/wording.hpp"

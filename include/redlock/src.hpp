@@ -26,6 +26,7 @@
 #include "redlock/detail/api/production.hpp"
 #include "redlock/detail/api/result.hpp"
 #include "redlock/detail/api/shards.hpp"
+#include "redlock/detail/base/sanitizer_warning.hpp"
 #include "redlock/detail/client/sync_waits.hpp"
 #include "redlock/detail/engine/turn.hpp"
 

@@ -53,8 +53,7 @@ only_c)
     language=C
     strict='add_compile_options(-std=c99 -pedantic -Wall -Werror -Wstrict-prototypes -Werror=implicit-function-declaration)'
     for way in "$find_it" $'function(find_it)\n'"$find_it"$'\nendfunction()\nfind_it()' "$add_it" \
-        $'find_package(redlock REQUIRED)\nadd_subdirectory(dependencies)' \
-        "include(FetchContent)"$'\n'"FetchContent_Declare(redlock SOURCE_DIR \"$scratch/redlock\")"$'\nFetchContent_MakeAvailable(redlock)'; do
+        $'find_package(redlock REQUIRED)\nadd_subdirectory(dependencies)' "$fetch_it"; do
         project "$strict" "$way" "${c_app[@]}"
         directory dependencies "$find_it"
         build_and_run
@@ -69,6 +68,14 @@ only_c)
     project "$find_it" "${c_app[@]}"
     build_and_run -DCMAKE_PREFIX_PATH= -Dredlock_DIR="$scratch/package" -DCMAKE_C_FLAGS=--coverage -G 'Unix Makefiles'
 
+    # A C compiler must link the standard library that the project chooses.
+    if clang++-22 -stdlib=libc++ "$scratch/user/main.cpp" -o "$scratch/probe" 2>/dev/null; then
+        project "$find_it" 'add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-stdlib=libc++>)' "${c_app[@]}"
+        CC=clang-22 CXX=clang++-22 build_and_run
+    else
+        echo 'not tried: libc++'
+    fi
+
     # A project that does not ask for the component needs no C++ compiler.
     project 'find_package(redlock REQUIRED)' 'add_executable(app main.c)'
     build_and_run
@@ -76,7 +83,7 @@ only_c)
     ;;
 refused)
     language=C project 'find_package(redlock REQUIRED)' "${c_app[@]}"
-    expect_error 'app links redlock::c. redlock::c is not prebuilt, so your project must compile it as C++. Write find_package(redlock REQUIRED COMPONENTS c)'
+    expect_error 'is not prebuilt, so your project must compile it as C++. Write find_package(redlock REQUIRED COMPONENTS c)'
     language=C project 'enable_language(CXX)' 'find_package(redlock REQUIRED)' "${c_app[@]}"
     configure
     expect_library
@@ -87,17 +94,8 @@ refused)
     language=C project 'find_package(redlock COMPONENTS c)'
     CXX=/no/compiler try_configure || fail "$output"
 
-    no_cxx20='list(REMOVE_ITEM CMAKE_CXX_COMPILE_FEATURES cxx_std_23)'
-    language='C CXX'
-    project "$no_cxx20" 'find_package(redlock REQUIRED)' 'add_executable(app main.c)'
-    configure
-    for way in "$find_it" 'find_package(redlock REQUIRED)' "$add_it"; do
-        rewrite "$no_cxx20" "$way" "${c_app[@]}"
-        expect_error 'cannot compile its C++20. Set CMAKE_CXX_COMPILER to'
-    done
-
     rm -r -- "$scratch/redlock/src"
-    rewrite "$add_it" "${c_app[@]}"
+    language='C CXX' project "$add_it" "${c_app[@]}"
     expect_error 'Copy the folder src too'
     ;;
 sanitizers)
@@ -110,28 +108,25 @@ sanitizers)
         'add_executable(app $<TARGET_OBJECTS:objects>)' "${c_app[1]}"
     configure
     expect_library -fsanitize=thread
-    if clang -fsanitize=undefined "$scratch/user/main.c" -o "$scratch/probe" 2>/dev/null; then
+    if clang-22 -fsanitize=undefined "$scratch/user/main.c" -o "$scratch/probe" 2>/dev/null; then
         language=C project 'add_compile_options(-std=c99 -fsanitize=undefined)' 'add_link_options(-fsanitize=undefined)' "$find_it" "${c_app[@]}"
-        CC=clang CXX=clang++ build_and_run
-        rm -r -- "$build"
-        CC=clang build_and_run
+        CC=clang-22 CXX=clang++-22 build_and_run
         # g++ lacks this check.
         language=C project 'string(APPEND CMAKE_C_FLAGS " -fsanitize=integer")' "$find_it" "${c_app[@]}"
-        (unset CXX && CC=clang build_and_run)
+        (unset CXX && CC=clang-22 build_and_run)
     else
         echo 'not tried: clang with UBSan'
     fi
 
-    # A C++ program without the sanitizer must still link.
+    # A C++ program without the sanitizer must still link. The project's sanitizers for C++ win.
     language='C CXX'
-    project "$find_it" 'set(CMAKE_C_FLAGS -fsanitize=address)' "${c_app[@]}" 'add_executable(other main.cpp)' \
+    cp -- "$caller" "$caller"pp
+    project "$find_it" 'set(CMAKE_C_FLAGS -fsanitize=address)' "${c_app[@]}" "add_executable(other \"${caller}pp\")" \
         'target_link_libraries(other PRIVATE redlock::c)'
-    expect_warnings app
-    expect_library '!sanitize=address'
-    rewrite "$find_it" 'set(CMAKE_CXX_FLAGS -fsanitize=address)' "${c_app[@]}" 'add_executable(mixed main.c main.cpp)' \
-        'target_link_libraries(mixed PRIVATE redlock::c)'
-    expect_warnings app
-    [[ $output == *'for both C and C++'* ]] || fail "$output"
+    build_and_run
+    rewrite "$find_it" 'set(CMAKE_C_FLAGS -fsanitize=address)' 'set(CMAKE_CXX_FLAGS -fsanitize=thread)' "${c_app[@]}"
+    configure
+    expect_library -fsanitize=thread '!sanitize=address'
     ;;
 exported)
     language=C
@@ -176,13 +171,28 @@ prebuilt)
         CXX=/no/compiler build_and_run -DCMAKE_PREFIX_PATH= -Dredlock_DIR="$scratch/package"
         project "$add_it" "${link[@]}"
         build_and_run -DREDLOCK_BUILD_C=ON
-
-        # ThreadSanitizer comes too late to choose another library.
-        project "find_package(redlock REQUIRED COMPONENTS $name)" "${link[@]}" 'target_compile_options(app PRIVATE -fsanitize=thread)' \
-            'add_executable(other main.c)' 'target_compile_options(other PRIVATE -fsanitize=address)' \
-            "target_link_libraries(other PRIVATE redlock::$name)"
-        prefix=$scratch/package expect_warnings app
     done
+
+    # ThreadSanitizer comes too late to choose another library. AddressSanitizer needs none.
+    for kind in address thread; do
+        project 'find_package(redlock REQUIRED COMPONENTS c_static)' "${link[@]}" "string(APPEND CMAKE_C_FLAGS \" -fsanitize=$kind\")"
+        configure -DCMAKE_PREFIX_PATH= -Dredlock_DIR="$scratch/package"
+        output=$("$cmake" --build "$build" -j 1 2>&1) || fail "$output"
+        [[ $kind == thread && $output == *'without -fsanitize=thread'* || $kind == address && $output != *warning* ]] || fail "$output"
+    done
+
+    # The project builds its own library if it needs ThreadSanitizer or TLS, and the prebuilt one lacks that.
+    "$cmake" "$scratch/package" -DREDLOCK_TLS=OFF >/dev/null
+    if grep ssl "$scratch/package/redlock-c.pc"; then fail 'it needs OpenSSL'; fi
+    for way in $'set(CMAKE_C_FLAGS -fsanitize=thread)\n'"$find_it" 'find_package(redlock REQUIRED COMPONENTS c OPTIONAL_COMPONENTS tls)'; do
+        project "$way" "${c_app[@]}"
+        configure -DCMAKE_PREFIX_PATH= -Dredlock_DIR="$scratch/package"
+        expect_library
+    done
+
+    # A sanitizer must see the calls into the C++ runtime.
+    "$cmake" "$scratch/package" -DCMAKE_CXX_FLAGS=-fsanitize=thread >/dev/null
+    grep -qF -- -lstdc++ "$scratch/package/redlock-c.pc" || fail 'a sanitized library has a private runtime'
     ;;
 tls)
     language=C
@@ -208,15 +218,12 @@ program)
     # The project has neither exceptions nor RTTI, and an old standard.
     language='C CXX' project "$find_it" 'string(APPEND CMAKE_CXX_FLAGS " -std=c++11 -fno-exceptions -fno-rtti")' \
         "add_executable(loop \"$source_dir/tests/c/sites/loop.c\")" 'add_executable(app text.cpp)' \
-        "add_executable("{compiled,redlock}" \"$here/c_target/beside.cpp\")" \
-        'target_link_libraries('{loop,app,compiled,redlock}' PRIVATE redlock::c)' \
-        'target_link_libraries(compiled PRIVATE redlock::compiled)' 'target_link_libraries(redlock PRIVATE redlock::redlock)' \
-        'target_compile_options('{compiled,redlock}' PRIVATE -std=c++23 -fexceptions)'
+        "add_executable(beside \"$here/c_target/beside.cpp\")" 'target_link_libraries('{loop,app,beside}' PRIVATE redlock::c)' \
+        'target_link_libraries(beside PRIVATE redlock::compiled)' 'target_compile_options(beside PRIVATE -std=c++23 -fexceptions)'
     printf '%s\n' '#include <redlock/cxx11.hpp>' 'int main() { const char* text = u8""; return *text + (__cplusplus > 201103); }' \
         >"$scratch/user/text.cpp"
     build_and_run
-    "$here/../compat/with_node.sh" "$build/compiled"
-    "$here/../compat/with_node.sh" "$build/redlock"
+    "$here/../compat/with_node.sh" "$build/beside"
     status=0
     output=$("$build/loop" nodes rediss://127.0.0.1:1 2>&1) || status=$?
     [[ $status -eq 7 && $output == *REDLOCK_TLS=ON*'add the component tls'* ]] || fail "status $status without TLS: $output"

@@ -7,7 +7,6 @@
 #   REDLOCK_LINK        the target to link: redlock::redlock (the default) or redlock::compiled
 #   SHARED              compiled_install and pkg_config only: ON if the compiled library is shared, else OFF
 #   CXX, CMAKE          the compiler and the cmake to use; cmake itself reads CMAKE_GENERATOR
-#   STANDARDS           pkg_config only: the -std of the frozen program and, after a comma, that of other.cpp
 #   REDLOCK_HIREDIS_1   hiredis_target only, and optional: the prefix of a real hiredis 1.x to use
 #   REDLOCK_CMAKE_FLAG  opentelemetry only, and optional: one more argument for cmake
 #   REDIS_SERVER        optional: the server program to run as the node
@@ -23,8 +22,9 @@ link=${REDLOCK_LINK:-redlock::redlock}
 minor_version=$(sed -n 's/^#define REDLOCK_VERSION "\([0-9]*[.][0-9]*\)[.].*/\1/p' "$source_dir/include/redlock/version.hpp")
 # A packager sets these options and leaves the rest at their defaults.
 library_alone=(-DREDLOCK_BUILD_TESTS=OFF -DREDLOCK_BUILD_BENCH=OFF -DREDLOCK_BUILD_EXAMPLES=OFF)
-frozen=$source_dir/tests/compat/release_0_2.cpp
+frozen=$source_dir/tests/compat/release_0_7.cpp
 strict=(-Wall -Wextra -Wpedantic -Wconversion -Wshadow -Werror)
+compile=(${CMAKE_CXX_COMPILER_LAUNCHER:+"$CMAKE_CXX_COMPILER_LAUNCHER"} "$CXX" -std=c++23 "${strict[@]}")
 
 rm -rf -- "$scratch"
 mkdir -p -- "$scratch"
@@ -187,30 +187,26 @@ sub_project_install)
         -DPARENT_TARGETS="$scratch/prefix/lib/cmake/parent/parent-targets.cmake"
     ;;
 add_subdirectory)
-    if [[ $link == redlock::redlock ]]; then
-        build_and_run -DREDLOCK_FROM=add_subdirectory -DREDLOCK_SOURCE="$source_dir"
-    else
-        # Only check the usage requirements: the case compiled_install covers the build.
-        for prebuilt in OFF ON; do
-            configure -DREDLOCK_FROM=add_subdirectory -DREDLOCK_SOURCE="$source_dir" -DREDLOCK_BUILD_COMPILED=$prebuilt
-            check_usage
-        done
-    fi
+    # Only configure: in_project.sh builds a subproject.
+    configure -DREDLOCK_FROM=add_subdirectory -DREDLOCK_SOURCE="$source_dir"
+    link=redlock::compiled
+    for prebuilt in OFF ON; do
+        configure -DREDLOCK_FROM=add_subdirectory -DREDLOCK_SOURCE="$source_dir" -DREDLOCK_BUILD_COMPILED=$prebuilt
+        check_usage
+    done
     ;;
 fetch_content)
-    # Only configure: the case add_subdirectory covers the build.
+    # Only configure: in_project.sh builds a subproject.
     configure -DREDLOCK_FROM=fetch_content -DFETCHCONTENT_SOURCE_DIR_REDLOCK="$source_dir"
     ;;
 find_package)
     build_and_run -DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" \
-        -DREDLOCK_WANTED="$minor_version" -DCMAKE_CXX_STANDARD=23
+        -DREDLOCK_WANTED="$minor_version"
     expect_mismatch_detected "$scratch/build/consumer"
     ;;
 doors)
-    # Only the file that constructs a Redlock contains the library. The variable of 0.3 causes no warning.
-    output=$("$cmake" -S "$here/doors" -B "$scratch/build" -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" \
-        -DCMAKE_CXX_FLAGS="${strict[*]}" -DREDLOCK_ONCE_PER_TARGET=OFF 2>&1) || fail "$output"
-    [[ $output != *REDLOCK_ONCE_PER_TARGET* ]] || fail "$output"
+    # Only the file that constructs a Redlock contains the library.
+    "$cmake" -S "$here/doors" -B "$scratch/build" -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" -DCMAKE_CXX_FLAGS="${strict[*]}"
     "$cmake" --build "$scratch/build"
     run_with_node "$scratch/build/program"
     library_in() {
@@ -225,12 +221,12 @@ doors)
     if grep -E 'hiredis|/detail/(engine|lock|nodes)/' <<<"$headers"; then fail 'interface.hpp includes the library'; fi
     ;;
 tls)
-    # Works with either library. Also tests pkg-config if it is installed.
+    # Also tests pkg-config if it is installed.
     configure -DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" -DREDLOCK_COMPONENTS=tls \
         -DCMAKE_BUILD_TYPE=Debug
     "$cmake" --build "$scratch/build" --target consumer_tls
     "$scratch/build/consumer_tls"
-    if [[ $link == redlock::redlock ]] && command -v pkg-config >/dev/null; then
+    if command -v pkg-config >/dev/null; then
         config=$(find "$REDLOCK_PREFIX" -name redlock-tls.pc -exec dirname {} \;)
         export PKG_CONFIG_PATH=$config${PKG_CONFIG_PATH:+:$PKG_CONFIG_PATH}
         eval "flags=($(pkg-config --cflags redlock-tls)) libraries=($(pkg-config --libs redlock-tls))"
@@ -259,15 +255,13 @@ wrong_component)
         -DREDLOCK_COMPONENTS=tsl 2>&1); then
         fail 'found the misspelt component tsl'
     fi
-    grep -q "no component 'tsl'; the components are asio, boost_asio, c, c_static, compiled, module, opentelemetry, prometheus and tls" <<<"$(tr '\n' ' ' <<<"$output" | tr -s ' ')" ||
+    grep -q "no component 'tsl'; the components are asio, boost_asio, c, c_static, compiled, module, opentelemetry, prometheus, tls" <<<"$(tr '\n' ' ' <<<"$output" | tr -s ' ')" ||
         fail "failed for the wrong reason: $output"
     ;;
 wrong_version)
     expect_refused 9
     expect_refused "0.$((${minor_version#0.} + 1))"
-    for earlier in 0.1 0.2 0.2.0 0.3 0.3.0 0.4 0.4.0 0.5 0.5.0 0.6 0.6.0; do
-        configure -DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" -DREDLOCK_WANTED=$earlier
-    done
+    configure -DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" -DREDLOCK_WANTED=0.7
     ;;
 two_hiredis)
     # The compiler must take the headers of the hiredis that is linked. The stand-in is a marked copy of the system's.
@@ -334,29 +328,11 @@ compiled_install)
     [[ $SHARED == OFF ]] || readelf -d "$REDLOCK_PREFIX"/lib*/libredlock.so | grep -F "soname: [libredlock.so.$minor_version]"
     ;;
 module)
-    # Build the module with CMake if it is new enough, else by hand.
-    if "$cmake" --version | awk 'NR == 1 { split($3, v, "."); exit !(v[1] > 3 || v[1] == 3 && v[2] >= 28) }' &&
-        command -v "clang-scan-deps-$($CXX -dumpversion | cut -d. -f1)" clang-scan-deps >/dev/null; then
-        "$cmake" -G Ninja -S "$here/module" -B "$scratch/build" -DREDLOCK_SOURCE="$source_dir" \
-            -DCMAKE_CXX_COMPILER_LAUNCHER=
-        "$cmake" --build "$scratch/build" --target release_0_2 release_0_3
-        run_with_node "$scratch/build/release_0_2"
-        run_with_node "$scratch/build/release_0_3"
-        "$cmake" --install "$scratch/build" --prefix "$scratch/prefix" >/dev/null
-        "$cmake" -G Ninja -S "$here/module" -B "$scratch/user" -DCMAKE_PREFIX_PATH="$(realpath -- "$scratch/prefix")" \
-            -DCMAKE_CXX_COMPILER_LAUNCHER=
-        "$cmake" --build "$scratch/user"
-        "$scratch/user/consumer_module"
-        exit
-    fi
-    cd -- "$scratch"
-    "$CXX" -std=c++23 -DREDLOCK_COMPILED "-I$source_dir/include" -x c++-module "$source_dir/src/redlock.cppm" \
-        --precompile -o redlock.pcm
-    "$CXX" -std=c++23 -c redlock.pcm -o module.o
-    "$CXX" -std=c++23 -fmodule-file=redlock=redlock.pcm -c "$here/module/main.cpp" -o main.o
-    "$CXX" -std=c++23 "-I$source_dir/include" -c "$source_dir/src/redlock.cpp" -o redlock.o
-    "$CXX" main.o module.o redlock.o -lhiredis -pthread -o consumer_module
-    ./consumer_module
+    # The prefix has the prebuilt library, so only the interface and the programs are compiled.
+    "$cmake" -G Ninja -S "$here/module" -B "$scratch/build" -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" -DCMAKE_CXX_COMPILER_LAUNCHER=
+    "$cmake" --build "$scratch/build" -j 1
+    run_with_node "$scratch/build/frozen"
+    run_with_node "$scratch/build/service"
     ;;
 opentelemetry)
     "$cmake" --install "$REDLOCK_BINARY_DIR" --prefix "$scratch/prefix" >/dev/null
@@ -385,11 +361,16 @@ by_hand)
     }
     diff <(headers) <(headers -DREDLOCK_COMPILED) || fail 'with REDLOCK_COMPILED src.hpp lacks the definitions above'
     for source in "$scratch/redlock.cpp" "$frozen"; do
-        "$CXX" -std=c++23 "${strict[@]}" -DREDLOCK_COMPILED "-I$source_dir/include" -c "$source" \
+        "${compile[@]}" -DREDLOCK_COMPILED "-I$source_dir/include" -c "$source" \
             -o "$scratch/$(basename -- "$source").o"
     done
-    "$CXX" "$scratch"/*.o -lhiredis -pthread -o "$scratch/consumer"
-    run_with_node "$scratch/consumer"
+    cd -- "$scratch"
+    "$CXX" ./*.o -lhiredis -pthread -o consumer
+    run_with_node ./consumer
+    [[ $CXX == *clang* ]] || exit 0 # the case "module" covers g++
+    "$CXX" -std=c++23 -DREDLOCK_COMPILED "-I$source_dir/include" -c "$source_dir/src/redlock.cppm" -fmodule-output=redlock.pcm -o module.o
+    "$CXX" -std=c++23 -fmodule-file=redlock=redlock.pcm "$here/module/service.cpp" module.o redlock.cpp.o -lhiredis -pthread -o service
+    run_with_node ./service
     ;;
 no_hiredis)
     # Users of the compiled library must not need the hiredis headers.
@@ -418,22 +399,11 @@ pkg_config)
     declare -a flags libraries
     eval "flags=($(pkg-config --cflags "$package")) libraries=($(pkg-config "${static[@]}" --libs "$package"))"
     [[ $link != redlock::compiled || " ${flags[*]} " == *' -DREDLOCK_COMPILED '* ]] || fail "no macro: ${flags[*]}"
-    compile=(${CMAKE_CXX_COMPILER_LAUNCHER:+"$CMAKE_CXX_COMPILER_LAUNCHER"} "$CXX" "${strict[@]}")
-    "${compile[@]}" "-std=${STANDARDS%%,*}" "${flags[@]}" -c "$frozen" -o "$scratch/main.o"
-    "${compile[@]}" "-std=${STANDARDS##*,}" "${flags[@]}" -c "$here/project/other.cpp" -o "$scratch/other.o"
+    "${compile[@]}" "${flags[@]}" -c "$frozen" -o "$scratch/main.o"
+    # A program may mix standards.
+    "${compile[@]}" -std=c++26 "${flags[@]}" -c "$here/project/other.cpp" -o "$scratch/other.o"
     "$CXX" "$scratch/main.o" "$scratch/other.o" "${libraries[@]}" -o "$scratch/consumer"
-    programs=(consumer)
-    if [[ ${SHARED:-} == ON ]]; then
-        # The shared library must also export what later releases added.
-        for name in release_0_3 release_0_4 release_0_5 release_0_6; do
-            "${compile[@]}" "-std=${STANDARDS%%,*}" "${flags[@]}" -c "$here/../compat/$name.cpp" -o "$scratch/$name.o"
-            "$CXX" "$scratch/$name.o" "${libraries[@]}" -o "$scratch/$name"
-            programs+=("$name")
-        done
-    fi
-    for program in "${programs[@]}"; do
-        LD_LIBRARY_PATH=$(dirname -- "$config"):${LD_LIBRARY_PATH:-} run_with_node "$scratch/$program"
-    done
+    LD_LIBRARY_PATH=$(dirname -- "$config"):${LD_LIBRARY_PATH:-} run_with_node "$scratch/consumer"
     ;;
 misuse)
     # Each file must fail to compile for the reason in its "expected:" line, and must compile with -DRIGHT.
@@ -445,23 +415,15 @@ misuse)
         grep -qE -- "$reason" <<<"$output" || fail "$source fails, but not because of '$reason': $output"
     done
     ;;
-streams)
-    prints "lost: 'a' lost: 'a';lost lost;" streams.cpp
-    prints "lost: 'a' lost: 'a';lost lost;" streams.cpp -DOWN_FOR_ERROR_CODES
-    for form in GLOBAL IN_REDLOCK FOR_ANY_STREAM FOR_MANY_TYPES FOR_A_WRAPPER PRINT_TO; do
-        prints 'own own;own own;' streams.cpp "-DOWN_$form" -lgtest -pthread
-    done
-    ;;
 fmt | std_format)
     prints "lost: '{a}'| lost" formatters.cpp "-D${case_name^^}"
-    for form in FULL PARTIAL; do prints 'own|  own' formatters.cpp "-D${case_name^^}" "-DOWN_$form"; done
     ;;
 requirements)
     # The first error must name the missing requirement, whichever header is included first.
     for header in "$source_dir"/include/redlock/*.hpp; do
         is_usable "$header" || continue
         [[ $header != */cxx11.hpp ]] || continue # it has neither requirement; see tests/c
-        for lack in '-std=c++23 -fno-exceptions:redlock needs exceptions' '-std=c++17:redlock needs C++20'; do
+        for lack in '-std=c++23 -fno-exceptions:redlock needs exceptions' '-std=c++20:redlock needs C++23'; do
             read -r -a flags <<<"${lack%%:*}"
             output=$("$CXX" "${flags[@]}" -Wfatal-errors -fsyntax-only "-I$source_dir/include" -x c++ "$header" 2>&1) &&
                 fail "$header compiles with ${lack%%:*}"

@@ -72,10 +72,6 @@ packages)
     configure -Wno-deprecated -DCMAKE_PREFIX_PATH= -Dredlock_DIR="$scratch/package"
     expect_library -fvisibility=hidden
 
-    # The module needs a prebuilt library, even if the target exists by now.
-    project "$find_it" 'find_package(redlock REQUIRED COMPONENTS module)'
-    expect_error 'built with REDLOCK_BUILD_COMPILED'
-
     # An export names only our public target, and a subproject's package provides that.
     for installs in OFF ON; do
         project "$add_it" 'add_library(lib INTERFACE)' 'target_link_libraries(lib INTERFACE redlock::compiled)' \
@@ -105,41 +101,46 @@ packages)
     configure
     expect_library
     ;;
-flags)
-    install_redlock
-    flags=('add_compile_options(-DOPTION)' 'add_compile_definitions(_GLIBCXX_DEBUG)' 'set(CMAKE_CXX_STANDARD 23)'
-        'set(CMAKE_CXX_EXTENSIONS OFF)' 'string(APPEND CMAKE_CXX_FLAGS " -fsanitize=thread,undefined")'
-        'string(APPEND CMAKE_CXX_FLAGS_DEBUG " -DFOR_DEBUG")' 'string(APPEND CMAKE_CXX_FLAGS_RELEASE " -DFOR_RELEASE")')
-    expected=(-DOPTION -D_GLIBCXX_DEBUG '-fsanitize=thread,undefined' '!-std=c++23' '!-std=gnu')
-    # The flags come before redlock, or after it.
-    for way in "$find_it" "$add_it" 'add_subdirectory(dependencies)'; do
-        for lines in "$(printf '%s\n' "${flags[@]}" "$way")" "$(printf '%s\n' "$way" "${flags[@]}")"; do
-            project "$lines" "${app[@]}"
-            directory dependencies "$find_it"
-            configure -DCMAKE_BUILD_TYPE=Debug
-            expect_library "${expected[@]}" -DFOR_DEBUG '!FOR_RELEASE'
-        done
+module)
+    # The module needs no prebuilt library, and a library that imports it can be exported. check.sh compiles it.
+    install_redlock "$here/c_target/stub.cpp"
+    for way in 'find_package(redlock REQUIRED COMPONENTS module)' $'set(REDLOCK_BUILD_MODULE ON)\n'"$add_it"; do
+        project "$way" 'add_library(lib STATIC main.cpp)' \
+            'target_link_libraries(lib PRIVATE $<BUILD_LOCAL_INTERFACE:redlock::module> $<INSTALL_INTERFACE:$<1:redlock::module>>)' \
+            'install(TARGETS lib EXPORT lib)' 'install(EXPORT lib DESTINATION lib)' 'export(EXPORT lib)' "${app[0]}" \
+            'target_link_libraries(app PRIVATE lib)'
+        configure
+        expect_library
+        grep -rqF 'redlock::module' "$build/CMakeFiles/Export" || fail 'the export lacks the module'
     done
-    project "$add_it" "${flags[@]}" "${app[@]}"
-    configure -G 'Ninja Multi-Config'
-    ninja_file=build-Debug.ninja expect_library "${expected[@]}" -DFOR_DEBUG '!FOR_RELEASE'
-    ninja_file=build-Release.ninja expect_library "${expected[@]}" -DFOR_RELEASE '!FOR_DEBUG'
-
-    # The project's warnings and tools leave the library alone.
-    project 'set(CMAKE_CXX_CLANG_TIDY some-linter)' 'set(CMAKE_UNITY_BUILD ON)' "$find_it" \
-        'add_compile_options(-Werror -Wpadded -fno-exceptions)' "${app[@]}"
-    configure
-    expect_library '-fexceptions -w -Wno-error -MD' '!some-linter'
-
-    # The flags of one target do not reach the library. CMake warns until the user passes them on.
-    own=("$find_it" "${app[@]}" 'add_library(checks INTERFACE)' 'target_link_libraries(app PRIVATE checks)'
-        'target_compile_options(checks INTERFACE -fsanitize=undefined,thread)' 'target_compile_definitions(checks INTERFACE _GLIBCXX_DEBUG)')
-    project "${own[@]}"
-    try_configure || fail "$output"
-    [[ $output == *'app is compiled with [-fsanitize=thread;-fsanitize=undefined;_GLIBCXX_DEBUG]'* ]] || fail "no warning: $output"
-    project "${own[@]}" 'target_link_libraries(redlock_in_project PRIVATE checks)'
-    configure
-    expect_library '-fsanitize=undefined,thread' -D_GLIBCXX_DEBUG
+    project 'find_package(redlock REQUIRED COMPONENTS module)'
+    expect_error 'the generator Ninja' -G 'Unix Makefiles'
+    ;;
+policies)
+    # The project fails if redlock changes one of its variables or policies.
+    install_redlock "$here/c_target/stub.cpp"
+    cat >"$scratch/state.cmake" <<'END'
+set(state "")
+foreach(policy CMP0077 CMP0128 CMP0155)
+  cmake_policy(GET ${policy} value)
+  string(APPEND state " ${policy}=${value}")
+endforeach()
+foreach(name CMAKE_MODULE_PATH CMAKE_MINIMUM_REQUIRED_VERSION CMAKE_CXX_FLAGS CMAKE_CXX_STANDARD CMAKE_CXX_SCAN_FOR_MODULES
+             CMAKE_PROJECT_VERSION PROJECT_VERSION PACKAGE_PREFIX_DIR source directory error version target)
+  string(APPEND state " ${name}=${${name}}")
+endforeach()
+END
+    read_state="include(\"$scratch/state.cmake\" NO_POLICY_SCOPE)"
+    optional='asio boost_asio c_static module opentelemetry prometheus tls'
+    for way in "find_package(redlock REQUIRED NO_POLICY_SCOPE COMPONENTS c compiled OPTIONAL_COMPONENTS $optional)" "$add_it" "$fetch_it"; do
+        minimum=3.10 project 'unset(CMAKE_CXX_SCAN_FOR_MODULES)' 'set(CMAKE_MODULE_PATH /mine)' 'set(PACKAGE_PREFIX_DIR /mine)' \
+            "$read_state" 'set(before "${state}")' "$way" "$read_state" \
+            'if(NOT before STREQUAL state)' 'message(FATAL_ERROR "${before} became ${state}")' 'endif()' "${app[@]}"
+        configure
+        expect_library -fvisibility=hidden
+    done
+    rewrite 'find_package(redlock QUIET)' 'if(redlock_FOUND)' 'message(FATAL_ERROR "found without hiredis")' 'endif()'
+    configure -DCMAKE_DISABLE_FIND_PACKAGE_hiredis=ON
     ;;
 store)
     "$cmake" -S "$here/in_project/store" -B "$build" -DFETCHCONTENT_SOURCE_DIR_REDLOCK="$source_dir" -DBUILD_SHARED_LIBS=ON

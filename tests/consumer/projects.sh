@@ -52,7 +52,8 @@ rewrite() {
     mkdir -- "$scratch/user"
     echo 'int main() {}' >"$scratch/user/main.cpp"
     echo 'int main(void) { return 0; }' >"$scratch/user/main.c"
-    printf '%s\n' "cmake_minimum_required(VERSION ${minimum:-3.22})" "project(user ${language:-CXX})" "$@" \
+    printf '%s\n' "cmake_minimum_required(VERSION ${minimum:-4.4})" 'set(CMAKE_CXX_SCAN_FOR_MODULES OFF)' \
+        "project(user ${language:-CXX})" "$@" \
         >"$scratch/user/CMakeLists.txt"
 }
 
@@ -78,19 +79,12 @@ configure() {
 expect_error() {
     if try_configure "${@:2}"; then fail "it configures, instead of saying: $1"; fi
     [[ $output == *"$1"* ]] || fail "failed for the wrong reason: $output"
-}
-
-# expect_warnings <target...>: the project configures, and CMake warns of the flags of exactly these targets.
-expect_warnings() {
-    local warned
-    try_configure || fail "$output"
-    warned=$(grep -oE '[^ ]+ is compiled with [^ ]+( in [A-Za-z]+)?, but' <<<"$output" | cut -d ' ' -f 1 | sort || true)
-    [[ $warned == "$(printf '%s\n' "$@" | sort)" ]] || fail "expected warnings of ($*), but got: $output"
+    [[ $output != *'CMake Error'*'CMake Error'* ]] || fail "there is more than one error: $output"
 }
 
 # Prints the commands of the default build that compile the library. The arguments are for ninja. For redlock::c,
 # set library=redlock_c.
-library_commands() { ninja -C "$build" "$@" -t commands | grep -E " -c .*/${library:-redlock}[.]cpp" || true; }
+library_commands() { ninja -C "$build" "$@" -t commands | grep -E " -c .*/${library:-redlock}[.]cpp'?$" || true; }
 
 # expect_library <flag...>: the default build compiles the library once, with these flags. "!" in front forbids one.
 expect_library() {
@@ -108,4 +102,7 @@ expect_library() {
 
 find_it='find_package(redlock REQUIRED COMPONENTS compiled)'
 add_it="add_subdirectory(\"$scratch/redlock\" redlock)"
+fetch_it="include(FetchContent)
+FetchContent_Declare(redlock SOURCE_DIR \"$scratch/redlock\")
+FetchContent_MakeAvailable(redlock)"
 app=('add_executable(app main.cpp)' 'target_link_libraries(app PRIVATE redlock::compiled)')

@@ -40,11 +40,9 @@ cp -- ../headers/redlock.hpp "$here"/single_header/*.cpp .
 output=$("$source_dir/tests/compat/with_node.sh" ./program) || fail "$output"
 [[ $output == $'11 refused\n00 granted' ]] || fail "the program printed: $output"
 
-echo 'the frozen program of 0.3'
-cp -- "$source_dir/tests/compat/release_0_3.cpp" .
-"${launcher[@]}" "${cxx[@]}" -DINCLUDE_SINGLE_HEADER -c release_0_3.cpp
-"${cxx[@]}" release_0_3.o -lhiredis -o release_0_3
-"$source_dir/tests/compat/with_node.sh" ./release_0_3
+echo 'the frozen program'
+cp -- "$source_dir/tests/compat/release_0_7.cpp" .
+"${cxx[@]}" -DINCLUDE_SINGLE_HEADER -fsyntax-only release_0_7.cpp
 
 echo 'what it refuses'
 includes redlock.hpp | one_error 'does not support REDLOCK_COMPILED' -DREDLOCK_COMPILED

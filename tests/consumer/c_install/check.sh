@@ -1,11 +1,10 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Installs the prebuilt C library outside the checkout, builds the call sites of tests/c with CMake and with pkg-config,
-# and runs them against one server and three: check.sh <variant> <redlock's build tree> <scratch directory>.
+# and runs them against one server and three: check.sh <variant> <redlock's build tree>.
 #
-#   installed          the library of that build tree
-#   without_tls        a new build with REDLOCK_TLS=OFF
-#   address, thread    a new build with that sanitizer, which the call sites get too
+#   same_tools    with the compiler and the CMake that built the library
+#   system_tools  with those in /usr/bin, and only the system's C++ runtime. The command must run with that too
 #
 # ctest sets CXX and CMAKE.
 set -euo pipefail
@@ -18,30 +17,31 @@ source_dir=$(cd -- "$here/../../.." && pwd)
 . "$source_dir/tests/support/script_parts.sh"
 cmake=${CMAKE:-cmake}
 cxx=${CXX:-c++}
-cc=${cxx/clang++/clang} # the two must have the same sanitizers
+if [[ $variant == system_tools ]]; then
+    cxx=/usr/bin/g++
+    [[ ! -x /usr/bin/cmake ]] || cmake=/usr/bin/cmake
+    if [[ ! -x $cxx ]]; then
+        echo "skipped: there is no $cxx"
+        exit 77
+    fi
+    # The loader may prefer the runtime of a newer compiler.
+    mkdir -- "$directory/runtime"
+    for name in libstdc++.so.6 libgcc_s.so.1; do ln -s -- "$("$cxx" "-print-file-name=$name")" "$directory/runtime"; done
+    export CXX=$cxx LD_LIBRARY_PATH=$directory/runtime LD_BIND_NOW=1
+fi
+cc=${cxx/clang++/clang}
 cc=${cc/g++/gcc}
 export CC=${cc/%c++/cc}
 prefix=$directory/prefix
 start_servers a b c
 
-sanitizer=()
-[[ $variant != @(address|thread) ]] || sanitizer=("-fsanitize=$variant")
 # Older sanitizers fail if the kernel randomises too many address bits.
 launcher=()
 if setarch -R true 2>/dev/null; then launcher=(setarch -R); fi
-strict=(-pedantic -Wall -Wextra -Wconversion -Wshadow -Werror "${sanitizer[@]}")
+strict=(-pedantic -Wall -Wextra -Wconversion -Wshadow -Werror)
 
-if [[ $variant != installed ]]; then
-    tree=$3
-    tls=AUTO
-    [[ $variant != without_tls ]] || tls=OFF
-    rm -f -- "$tree/CMakeCache.txt"
-    "$cmake" -S "$source_dir" -B "$tree" -DREDLOCK_BUILD_{BENCH,EXAMPLES,TESTS}=OFF -DREDLOCK_BUILD_C=ON \
-        "-DREDLOCK_TLS=$tls" "-DCMAKE_CXX_FLAGS=${sanitizer[*]}"
-    "$cmake" --build "$tree"
-fi
-for component in redlock-dev redlock-c redlock-c-dev; do
-    "$cmake" --install "$tree" --component $component --prefix "$directory/first place" >/dev/null
+for component in redlock-dev redlock-c redlock-c-dev tools; do
+    "${CMAKE:-cmake}" --install "$tree" --component $component --prefix "$directory/first place" >/dev/null
 done
 mv -- "$directory/first place" "$prefix"
 libdir=$(dirname -- "$(find "$prefix" -name libredlock-c.so.1)")
@@ -76,7 +76,6 @@ read -r -a flags < <(pkg-config --cflags redlock-c)
 [[ ${flags[*]} == -I* && ${flags[0]#-I} -ef $prefix/include && ${#flags[@]} -eq 1 ]] || fail "the compiler gets ${flags[*]}"
 read -r -a shared < <(pkg-config --libs redlock-c)
 read -r -a static < <(pkg-config --static --libs redlock-c)
-[[ $variant != without_tls || ${static[*]} != *ssl* ]] || fail "it needs OpenSSL: ${static[*]}"
 for source in loop.c callbacks.cpp mutex.cpp; do
     site=${source%.*}
     compiler=("$CC" -std=c99)
@@ -84,29 +83,34 @@ for source in loop.c callbacks.cpp mutex.cpp; do
     compiler+=("${strict[@]}")
     "${compiler[@]}" "${flags[@]}" -c "sites/$source"
     "${compiler[@]}" "$site.o" "${shared[@]}" -o "$site"
-    LD_LIBRARY_PATH=$libdir run "$site" shared
+    LD_LIBRARY_PATH=$libdir:${LD_LIBRARY_PATH:-} run "$site" shared
     "${compiler[@]}" "$site.o" -l:libredlock-c.a -Wl,--as-needed "${static[@]}" -o "${site}_with_archive"
     run "${site}_with_archive" static
-    [[ ${#sanitizer[@]} -eq 0 ]] || continue # sanitizers need the dynamic loader
     "${compiler[@]}" -static "$site.o" "${static[@]}" -o "${site}_static"
     run "${site}_static" static
 done
 
-# builds_its_own <components> <cmake argument...>: the prebuilt library must not be used for this project.
-builds_its_own() {
-    mkdir -p own
-    printf '%s\n' 'cmake_minimum_required(VERSION 3.22)' 'project(own C)' "find_package(redlock REQUIRED COMPONENTS $1)" \
-        'get_target_property(type redlock_c_in_project TYPE)' >own/CMakeLists.txt
-    "$cmake" -S own -B own/build "-DCMAKE_PREFIX_PATH=$prefix" "${@:2}" || fail "the prebuilt library is used for $*"
-}
-
-case $variant in
-without_tls) builds_its_own 'c tls' ;;
-installed)
-    # The two remedies for ThreadSanitizer's false reports.
-    builds_its_own c -DCMAKE_C_FLAGS=-fsanitize=thread
+if [[ $variant == same_tools ]]; then
+    # The remedy for ThreadSanitizer's false reports.
     "$cxx" -std=c++11 -fsanitize=thread "${flags[@]}" sites/mutex.cpp "${shared[@]}" -o suppressed
     echo 'race:libredlock-c.so' >suppressions
     LD_LIBRARY_PATH=$libdir TSAN_OPTIONS=suppressions=suppressions run suppressed shared
-    ;;
-esac
+    exit
+fi
+
+# The library's C++ runtime stays apart from the program's.
+if nm --defined-only --extern-only --format=just-symbols "$libdir/libredlock-c.a" | grep -v '^redlock_'; then
+    fail 'the archive exposes the symbols above'
+fi
+if nm "$libdir/libredlock-c.a" | grep ' w pthread_'; then fail 'a static program would lack the functions above'; fi
+"$cxx" -std=c++11 "${strict[@]}" "${flags[@]}" -c "$here/own_runtime.cpp"
+"$cxx" own_runtime.o "${shared[@]}" -o own_runtime
+LD_LIBRARY_PATH=$libdir:$LD_LIBRARY_PATH run own_runtime shared
+for way in -Wl,--as-needed -static-libstdc++ -static; do
+    "$cxx" own_runtime.o -l:libredlock-c.a "$way" -Wl,--as-needed "${static[@]}" -o own_runtime
+    run own_runtime static
+done
+
+if [[ -e $prefix/bin/redlock ]]; then
+    REDLOCK_NODES=$(uris_of a) "$prefix/bin/redlock" run job true || fail 'the command does not run'
+fi

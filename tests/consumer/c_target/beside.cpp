@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Uses the C interface beside the C++20 one, on the node in its argument. Each must exclude the other.
+// Uses the C interface beside the C++23 one, on the node in its argument. Each must exclude the other.
 #include <redlock/c.h>
 
 #include <redlock/redlock.hpp>

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// Stands in for src/redlock_c.cpp, which takes long to compile. It needs the same: C++20, exceptions, threads
+// Stands in for src/redlock_c.cpp, which takes long to compile. It needs the same: C++23, exceptions, threads
 // and hiredis.
 #include <hiredis/hiredis.h>
 #include <redlock/c.h>
+
+#include <redlock/detail/base/sanitizer_warning.hpp>
+#include <redlock/version.hpp>
 
 #include <exception>
 #include <stdexcept>
@@ -12,7 +15,7 @@
 [[gnu::visibility("default")]]
 #endif
 int redlock_version() {
-    std::jthread{[] { redisReaderFree(redisReaderCreate()); }}.join();
+    std::thread{[] { redisReaderFree(redisReaderCreate()); }}.join();
     try {
         throw std::runtime_error{"!"};
     } catch (const std::exception& error) {
