@@ -13,15 +13,16 @@ apt-get install -q -y --no-install-recommends ./*.deb g++ pkg-config redis-serve
 
 cat >/tmp/app.cpp <<'END'
 #include <iostream>
-#include <redlock/redlock.hpp>
+#include <redlock/cxx11.hpp>
 int main() {
-    redlock::Redlock locks{"unix:///tmp/node.sock"};
-    const auto lock = locks.try_lock("a", std::chrono::seconds{10});
-    std::cout << (lock ? "mine" : lock.error().message()) << '\n';
+    redlock::cxx11::Client locks{{"host", "/tmp/node.sock"}};
+    const auto lock = locks.acquire("a", std::chrono::seconds{10}, std::chrono::seconds{5});
+    std::cout << (lock ? "mine" : lock.message()) << '\n';
 }
 END
+# The system's compiler may be too old for the C++23 headers.
 # shellcheck disable=SC2046  # several words
-g++ -std=c++23 /tmp/app.cpp $(pkg-config --cflags --libs redlock) -o /tmp/app
+g++ -std=c++11 /tmp/app.cpp $(pkg-config --cflags --libs redlock-c) -o /tmp/app
 
 cat >/tmp/app.c <<'END'
 #include <redlock/c.h>
