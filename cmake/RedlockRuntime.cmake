@@ -39,13 +39,14 @@ function(redlock_bundle_runtime output objects functions)
   # A libstdc++ that was built for an old glibc refers to these weakly. A program linked with -static would lack them.
   set(threads cond_broadcast cond_destroy cond_signal cond_wait create detach getspecific join key_create key_delete
               mutex_lock mutex_unlock once rwlock_rdlock rwlock_unlock rwlock_wrlock setspecific)
-  list(TRANSFORM threads PREPEND -Wl,-u,pthread_)
+  list(JOIN threads ", pthread_" threads)
+  file(CONFIGURE OUTPUT "${output}.cpp" CONTENT "asm(\".globl pthread_${threads}\");\n")
   list(TRANSFORM functions PREPEND --keep-global-symbol= OUTPUT_VARIABLE keep)
   list(TRANSFORM objects REPLACE "^[$]<TARGET_OBJECTS:(.*)>$" "\\1" OUTPUT_VARIABLE targets)
   add_custom_command(
     OUTPUT "${output}"
     COMMAND "${CMAKE_CXX_COMPILER}" ${flags} -w -fuse-ld=bfd -r -nostdlib -Wl,--force-group-allocation ${objects}
-            ${threads} -l:libstdc++.a -o "${output}.all"
+            "${output}.cpp" -fno-lto -l:libstdc++.a -o "${output}.all"
     # objcopy makes GNU's unique symbols local only once they are weak.
     COMMAND "${CMAKE_OBJCOPY}" --wildcard --weaken-symbol=_Z* "${output}.all"
     # Unlike ThreadSanitizer, AddressSanitizer works with a library that lacks it.

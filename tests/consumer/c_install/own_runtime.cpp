@@ -36,5 +36,6 @@ int main(int argc, char** argv) {
     } catch (const std::runtime_error& error) {
         if (error.what() != std::string{"1_000"}) return 5;
     }
-    return locks.acquire("own", std::chrono::seconds{60}, std::chrono::seconds{10}) ? 0 : 6;
+    const auto again = locks.acquire("own", std::chrono::seconds{60}, std::chrono::seconds{10});
+    return again ? 0 : 6;
 }

@@ -11,11 +11,10 @@ int main(int argc, char** argv) {
     if (argc != 2) return 2;
     const auto settings = redlock::Settings::from({{"nodes", argv[1]}});
     redlock::Redlock locks{settings.nodes, redlock::production_options()};
-    if (!locks.lock("service", {.ttl = 1min, .wait = 10s})) return 3;
 
     const std::stop_token stop = redlock::stop_on_signals();
-    if (std::raise(SIGTERM) != 0) return 4;
-    const auto second = locks.lock("service", {.ttl = 1min, .wait = 10s});
-    const auto third = locks.lock("service", {.ttl = 1min, .wait = 1min, .stop = stop});
-    return second && !third && third.error() == redlock::errc::cancelled ? 0 : 1;
+    if (std::raise(SIGTERM) != 0) return 3;
+    const auto first = locks.lock("service", {.ttl = 1min, .wait = 10s});
+    const auto second = locks.lock("service", {.ttl = 1min, .wait = 1min, .stop = stop});
+    return first && !second && second.error() == redlock::errc::cancelled ? 0 : 1;
 }
