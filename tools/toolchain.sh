@@ -51,9 +51,17 @@ conda_gcc=("$conda_cache/gcc-$gcc_version" --no-deps {gcc_impl,gxx_impl,libgcc-d
     {libgcc,libgomp,libsanitizer,libstdcxx}"=$gcc_version" {binutils,ld}"_impl_$platform")
 conda_cmake=("$conda_cache/cmake-$cmake_version" "cmake=$cmake_version")
 
-# conda-forge's GCC writes its folder into each program, which then finds the C++ runtime. A program that has the
-# runtime built in may be installed for all users, and must not load libraries from one user's cache.
-limit_rpath() { sed -i 's/%{!static:-rpath \([^}]*\)}/%{!static:%{!static-libgcc:-rpath \1}}/' "$1"/lib/gcc/*/*/specs; }
+# adjust_gcc <folder>
+adjust_gcc() {
+    local specs=("$1"/lib/gcc/*/*/specs)
+    # It writes its folder into each program, which then finds the C++ runtime. A program that has the runtime built in
+    # may be installed for all users, and must not load libraries from one user's cache.
+    sed -i 's/%{!static:-rpath \([^}]*\)}/%{!static:%{!static-libgcc:-rpath \1}}/' "${specs[0]}" || return
+    # Its runtime has only weak references to these, so a static program could start no thread.
+    printf '\n*lib:\n+ %%{static:%s}\n\n' \
+        "$(printf -- '-u pthread_%s ' create join detach once key_create {get,set}specific cond_{wait,signal,broadcast,destroy})" \
+        >>"${specs[0]}"
+}
 
 # from_conda <name> <folder> <package>...
 from_conda() {
@@ -156,7 +164,7 @@ if [[ ${#lacking[@]} -gt 0 && $setup == yes ]]; then
     "$here/setup.sh" "${lacking[@]}" >&2 || true
     find_tools
     if command -v micromamba >/dev/null; then
-        if lacks new-gcc; then after_conda=limit_rpath from_conda "GCC $gcc_version" "${conda_gcc[@]}"; fi
+        if lacks new-gcc; then after_conda=adjust_gcc from_conda "GCC $gcc_version" "${conda_gcc[@]}"; fi
         if lacks new-cmake; then from_conda "CMake $cmake_version" "${conda_cmake[@]}"; fi
         find_tools
     fi
