@@ -5,11 +5,12 @@
 #   cc, cxx    the commands, with their flags
 #   system     the arguments that describe the platform to CMake
 
+# Debian 12's libc++-22-dev links the runtime of libc++ 19, which lacks functions. It also removes other versions.
 toolchain_libcxx() {
-    cc=(clang-22)
-    cxx=(clang++-22 -stdlib=libc++ -D_LIBCPP_HARDENING_MODE=_LIBCPP_HARDENING_MODE_EXTENSIVE)
-    system=()
-    "${cxx[@]}" -E -x c++ - <<<'#include <version>' >/dev/null 2>&1 || skip 'libc++-22-dev is not installed'
+    conda clangxx=22.1.0 libcxx-devel=22.1.0 sysroot_linux-64=2.34
+    cc=("$conda/bin/clang")
+    cxx=("$conda/bin/clang++" -stdlib=libc++ -D_LIBCPP_HARDENING_MODE=_LIBCPP_HARDENING_MODE_EXTENSIVE)
+    system=("-DCMAKE_BUILD_RPATH=$conda/lib")
 }
 
 # zig <target> <system name>: clang++ 20 with libc++ and the headers of many systems.
