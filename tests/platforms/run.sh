@@ -166,7 +166,7 @@ command_file "$prefix/bin/cc" "${cc[@]}"
 command_file "$prefix/bin/c++" "${cxx[@]}"
 alone install_dependencies
 
-"$prefix/bin/c++" --version | sed -n 1p
+"$prefix/bin/c++" -dM -E -x c++ /dev/null | sed -n 's/^#define __VERSION__ //p' # zig refuses --version for some targets
 case $platform in
 libcxx) run_suites unit sim integration async testing ;;
 musl) run_suites unit async testing ;;
