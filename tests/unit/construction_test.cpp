@@ -138,7 +138,7 @@ TEST(Construction, the_same_node_twice_is_refused_and_named) {
     EXPECT_NE(message.find("redis://a:6379/3 is listed twice"), std::string::npos) << message;
     EXPECT_EQ(message.find("hunter2"), std::string::npos);
     EXPECT_NE(complaint([] { Redlock locks{"unix:///a,unix:///a?db=1"}; }), "");
-    EXPECT_NE(complaint([] { Redlock locks{"redis://a,redis://b", "redis://a"}; }), "");
+    EXPECT_NE(complaint([] { Redlock locks{"redis://a,redis://b,redis://a"}; }), "");
     EXPECT_NE(complaint([] { Redlock locks{"redis://a\nb"}; }).find("'redis://***': "), std::string::npos);
 }
 

@@ -221,7 +221,7 @@ TEST(SentinelEndpoint, R25_a_sentinel_node_requires_a_quarantine_or_an_explicit_
         EXPECT_EQ(complaint.find("hunter2"), std::string::npos) << complaint;
     }
     EXPECT_THROW(Redlock{nodes}, std::invalid_argument);
-    EXPECT_THROW((Redlock{"redis+sentinel://s1/m", "redis://b"}), std::invalid_argument);
+    EXPECT_THROW((Redlock{{"redis+sentinel://s1/m", "redis://b"}}), std::invalid_argument);
     EXPECT_NO_THROW((Redlock{nodes, {.restart_quarantine = 0ms}}));
     EXPECT_NO_THROW((Redlock{nodes, {.restart_quarantine = 2s}}));
     EXPECT_THROW((Redlock{nodes, {.restart_quarantine = -1ms}}), std::invalid_argument);
