@@ -10,7 +10,7 @@ project=$(mktemp -d)
 trap 'rm -rf -- "$project"' EXIT
 cd -- "$project"
 cp -- "$bench/../CMakePresets.json" .
-printf '%s\n' 'cmake_minimum_required(VERSION 3.22)' 'project(empty CXX)' 'add_executable(empty empty.cpp)' \
+printf '%s\n' 'cmake_minimum_required(VERSION 4.4)' 'project(empty CXX)' 'add_executable(empty empty.cpp)' \
     >CMakeLists.txt
 touch empty.cpp
 mkdir other

@@ -35,7 +35,7 @@ quietly cmake --install redlock/build --prefix "$scratch/prefix"
 mkdir app
 cp redlock/examples/production.cpp app
 cat >app/CMakeLists.txt <<'END'
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(app CXX)
 find_package(redlock REQUIRED COMPONENTS compiled)
 foreach(library IN ITEMS compiled redlock)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Checks that every header declares its names in the versioned inline namespace, so that two versions can coexist in
 # one process. Call it with -DROOT=<include/redlock>.
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 
 set(problems "")
 file(READ "${ROOT}/version.hpp" text)

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Pseudorandom numbers that are the same for a given seed on every compiler.
 //
-// Compilers evaluate arguments and operands in different orders, and g++ 12 evaluates both arms of a ?:
-// inside a co_await. So draw into a named variable there.
+// Compilers evaluate arguments and operands in different orders. So draw into a named variable.
 #pragma once
 
 #include <bit>

@@ -9,16 +9,11 @@
 #include <cstddef>
 #include <stdexcept>
 #include <string>
-#include <type_traits>
 #include <utility>
 #include <vector>
 
 namespace redlock::test {
 namespace {
-
-// clang++ 14 takes no address of a template without its arguments.
-static_assert(std::is_member_function_pointer_v<decltype(&Shards::check)>);
-static_assert(std::is_pointer_v<decltype(&Shards::over_tags)>);
 
 using namespace std::chrono_literals;
 

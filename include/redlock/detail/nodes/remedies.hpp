@@ -281,9 +281,9 @@ inline constexpr std::string_view slot_moving_remedy =
             return is_cluster ? "give each URI the hosts of a different cluster"
                               : "point each URI at a different server";
         case Cause::no_scripts:
-            return !fault.text.contains("unknown command")
-                       ? "ACL SETUSER <user> +eval +evalsha"
-                       : "do not rename or disable EVAL and EVALSHA; is it a Redis server?";
+            return fault.text.contains("unknown command")
+                       ? "do not rename or disable EVAL and EVALSHA; is it a Redis server?"
+                       : "ACL SETUSER <user> +eval +evalsha";
         case Cause::tls:
         case Cause::tls_name: return tls_remedy(fault.text);
         case Cause::credentials:

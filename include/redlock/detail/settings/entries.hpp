@@ -99,7 +99,7 @@ template <class Entries>
 }
 
 [[nodiscard]] inline Endpoint node_at_socket(const Setting& path, std::uint64_t db) {
-    if (path.text.size() > longest_socket_path || path.text.contains(std::string_view{"\0", 1}))
+    if (path.text.size() > longest_socket_path || path.text.contains('\0'))
         throw std::invalid_argument{joined({path.source, " is not the path of a socket, which has at most ",
                                             longest_socket_path, " bytes"})};
     std::string uri = "unix:///";

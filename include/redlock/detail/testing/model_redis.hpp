@@ -102,7 +102,7 @@ class ModelRedis {
     }
     [[nodiscard]] static bool is_write(std::string_view name) noexcept {
         constexpr std::array writes{"SET", "DEL", "DELEX", "DELIFEQ", "PEXPIRE", "PERSIST", "ZADD", "HSET"};
-        return std::ranges::any_of(writes, [=](const char* other) { return name == other; });
+        return std::ranges::contains(writes, name);
     }
     [[nodiscard]] static ModelReply bad_time() {
         return ModelReply::unsupported("a time that is not a whole number of milliseconds below 2^53");
