@@ -25,7 +25,7 @@ endif()
 function(redlock_carry_runtime target)
   if(redlock_has_static_runtime)
     target_link_options(${target} PRIVATE -static-libstdc++ -static-libgcc)
-    target_link_libraries(${target} PRIVATE gcc_s)
+    target_link_libraries(${target} PRIVATE -l:libstdc++.a -lgcc -lgcc_s) # new arithmetic helpers come from libgcc.a
   endif()
 endfunction()
 
@@ -46,7 +46,7 @@ function(redlock_bundle_runtime output objects functions)
   add_custom_command(
     OUTPUT "${output}"
     COMMAND "${CMAKE_CXX_COMPILER}" ${flags} -w -fuse-ld=bfd -r -nostdlib -Wl,--force-group-allocation ${objects}
-            "${output}.cpp" -fno-lto -l:libstdc++.a -o "${output}.all"
+            "${output}.cpp" -fno-lto -l:libstdc++.a -lgcc -o "${output}.all"
     # objcopy makes GNU's unique symbols local only once they are weak.
     COMMAND "${CMAKE_OBJCOPY}" --wildcard --weaken-symbol=_Z* "${output}.all"
     # Unlike ThreadSanitizer, AddressSanitizer works with a library that lacks it.
