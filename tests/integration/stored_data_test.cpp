@@ -44,9 +44,9 @@ class Stored : public ::testing::TestWithParam<std::string> {
             std::string ttl;
             words >> key >> ttl >> std::ws;
             std::getline(words, values_[key]);
-            for (std::size_t node = 0; node < nodes.size(); ++node) {
-                ASSERT_EQ(nodes[node].query({"SET", key, values_[key]}).text, "OK");
-                if (ttl != "-1") nodes[node].query({"PEXPIRE", key, ttl});
+            for (RedisServer& node : nodes) {
+                ASSERT_EQ(node.query({"SET", key, values_[key]}).text, "OK");
+                if (ttl != "-1") node.query({"PEXPIRE", key, ttl});
             }
         }
     }
