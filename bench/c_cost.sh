@@ -14,6 +14,8 @@ if [[ $# -gt 0 ]]; then
     sed -n '3,/^set/{/^set/d;s/^# \{0,1\}//;p}' "${BASH_SOURCE[0]}"
     exit 2
 fi
+toolchain=$(tools/toolchain.sh c++ cmake)
+eval "$toolchain"
 tools/setup.sh build run bench
 # shellcheck source=tests/support/script_parts.sh
 . tests/support/script_parts.sh

@@ -41,7 +41,11 @@ while [[ $# -gt 0 ]]; do
 done
 wants() { [[ -z $parts || $parts == *"$1"* ]]; }
 
-[[ $setup == no ]] || tools/setup.sh build run bench compare >&2
+if [[ $setup != no ]]; then
+    toolchain=$(tools/toolchain.sh c++ cmake)
+    eval "$toolchain"
+    tools/setup.sh build run bench compare >&2
+fi
 mkdir -p -- "$out/packages"
 out=$(realpath -- "$out")
 if command -v npm >/dev/null && [[ $setup == yes ]]; then
