@@ -23,7 +23,7 @@ table=$(for leg in "${all_legs[@]}"; do
     [[ $leg == @(format|shell|python|tidy|compile|docs|site) ]] || files_of "$leg" | sed "s/\$/ $leg/"
 done)
 unread=$(grep -E '^(include|src|cmake|tools|examples|packaging|bench|tests)/' <<<"$project" |
-    grep -vE '[.]md$|^tests/(mutants/|boundary/|docs/|tidy_plugin|findings)' | grep -vxFf <(cut -d ' ' -f 1 <<<"$table")) || true
+    grep -vE '[.]md$|^tests/(mutants/|boundary/|docs/|findings)' | grep -vxFf <(cut -d ' ' -f 1 <<<"$table")) || true
 [[ -z $unread ]] || fail "no part in tests/runner/reads.sh reads $unread"
 
 # repeats <file> <parts>

@@ -52,7 +52,7 @@ declare -A reads=(
         tests/compat/release_0_7_c.c tests/compat/with_node.sh tests/runner/search.sh"
     [bare]="$installed packaging tools tests/packages tests/roots"
     [matrix]="$(folders_of unit async testing opentelemetry consumer) $short_set $versions tests/docs/blocks.py
-        docs/operate/monitoring.md examples/testing *.clang-tidy tests/tidy.py"
+        tests/compat/release_* tests/compat/with_node.sh docs/operate/monitoring.md examples/testing *.clang-tidy tests/tidy.py"
     [libcxx]="$(folders_of unit sim async testing) $short_set $platform"
     [musl]="$(folders_of unit async testing) $platform"
     [aarch64]="$(folders_of unit testing) $platform"

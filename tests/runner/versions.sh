@@ -47,7 +47,8 @@ leg_matrix() {
     from_conda libopentelemetry-cpp=1.27.0 catch2=3.16.0
     [[ -n $prefix ]] || return 0
     local -x CMAKE_PREFIX_PATH=$prefix # also for the user's project
-    build matrix example_testing_catch2 redlock_{unit,integration,async,testing,opentelemetry}_tests
+    build matrix example_testing_catch2 redlock_compat_release_0_7_opentelemetry \
+        redlock_{unit,integration,async,testing,opentelemetry}_tests
     [[ -z ${is_in_background:-} ]] || return 0
     run_tests matrix 'unit integration async testing opentelemetry' || status=1
     run_tests matrix frameworks -R catch2 || status=1
