@@ -369,7 +369,7 @@ by_hand)
     run_with_node ./consumer
     [[ $CXX == *clang* ]] || exit 0 # the case "module" covers g++
     "$CXX" -std=c++23 -DREDLOCK_COMPILED "-I$source_dir/include" -c "$source_dir/src/redlock.cppm" -fmodule-output=redlock.pcm -o module.o
-    "$CXX" -std=c++23 -fmodule-file=redlock=redlock.pcm "$here/module/service.cpp" module.o redlock.cpp.o -lhiredis -pthread -o service
+    "$CXX" -std=c++23 -fmodule-file=redlock=redlock.pcm "$here/module/service.cpp" module.o redlock.cpp.o -lhiredis -o service
     run_with_node ./service
     ;;
 no_hiredis)
