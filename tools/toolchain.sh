@@ -222,8 +222,6 @@ provide_clang() {
         provide "$name-$clang_version" "$("$clang" "-print-prog-name=$name")"
         files[$name-$clang_version]=${files[$name-$clang_version]% *}" \"--config=\${0%/*}/$config\" \"\$@\""
     done
-    name=clang-tidy-$clang_version
-    if command -v "$name" >/dev/null; then provide "$name" "$name" "--extra-arg=--gcc-install-dir=${headers%/*}"; fi
 }
 
 if [[ -n $needs_gcc && -n ${wanted[g++]:-}${wanted[c++]:-} ]]; then
