@@ -8,7 +8,6 @@
 #   SHARED              compiled_install and pkg_config only: ON if the compiled library is shared, else OFF
 #   CXX, CMAKE          the compiler and the cmake to use; cmake itself reads CMAKE_GENERATOR
 #   REDLOCK_HIREDIS_1   hiredis_target only, and optional: the prefix of a real hiredis 1.x to use
-#   REDLOCK_CMAKE_FLAG  opentelemetry only, and optional: one more argument for cmake
 #   REDIS_SERVER        optional: the server program to run as the node
 set -euo pipefail
 
@@ -337,7 +336,7 @@ module)
 opentelemetry)
     "$cmake" --install "$REDLOCK_BINARY_DIR" --prefix "$scratch/prefix" >/dev/null
     configure -DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$scratch/prefix" \
-        -DREDLOCK_COMPONENTS=opentelemetry ${REDLOCK_CMAKE_FLAG:+"$REDLOCK_CMAKE_FLAG"}
+        -DREDLOCK_COMPONENTS=opentelemetry
     "$cmake" --build "$scratch/build" --target consumer_opentelemetry
     "$scratch/build/consumer_opentelemetry"
     ;;

@@ -104,7 +104,7 @@ APT_GCC=g++-16 APT_CMAKE=4.4.0-1 expect '' : stops --no-setup g++ cmake
 APT_GCC=g++-16 expect 'apt g++-16' 'g++ a' 'gcc16 a' g++
 APT_CMAKE=4.4.0-1 expect 'apt cmake' cmake '* 4.4.4' cmake
 
-machine micromamba clang++-22=clang-old clang-tidy-22=clang-old
+machine micromamba clang++-22=clang-old
 OFFLINE=yes expect 'conda gcc-16' : stops g++ cmake
 from_conda=$'conda16 --sysroot=/ a\nconda16 --sysroot=/ b\ncmake version 4.4.4'
 expect 'conda gcc-16 conda cmake-4.4' "$versions" "$from_conda" g++ cmake
@@ -114,7 +114,6 @@ expect '' "$versions" "$from_conda" --no-setup g++ cmake
 # shellcheck disable=SC2016  # for expect to expand
 {
     expect '' 'config=$(clang++-22); cat "${config#*--config=}"' '*--gcc-install-dir=*/gcc-16/*-rpath,*/gcc-16/*' clang
-    expect '' clang-tidy-22 '* --extra-arg=--gcc-install-dir=*/gcc-16/*' clang
 
     machine g++-16=gcc16 mine=conda16 clang++=clang-new clang++-22=clang-old
     CXX='env mine -O2' expect '' 'g++ a; $CXX b' $'conda16 -O2 --sysroot=/ a\nconda16 -O2 --sysroot=/ b' g++
