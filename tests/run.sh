@@ -220,7 +220,7 @@ for leg in "${legs[@]}"; do read -r -a groups <<<"${groups[*]} ${needs[$leg]:-${
 [[ ${#legs[@]} -le 1 ]] || groups+=(cache)
 [[ " ${groups[*]} " != *' build '* ]] || use_toolchain g++ cmake
 [[ $setup == no || ${#legs[@]} -eq 0 ]] || tools/setup.sh "${groups[@]}"
-[[ " ${groups[*]} " != *' build '* ]] || use_toolchain clang # which the setup may just have installed
+[[ " ${groups[*]} " != *' build '* ]] || use_toolchain g++ cmake clang # the setup may have installed clang, or older tools
 
 # Keep the checkout's path out of ccache's hash, so that checkouts share their results.
 export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1

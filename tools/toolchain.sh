@@ -107,11 +107,12 @@ if command -v -- "${CXX:-}" >/dev/null; then users_compiler=("$CXX"); else read 
 
 # Sets `gxx` to the command.
 find_gcc() {
-    local name cached=()
+    local name cached=() others=()
     gxx=("${users_compiler[@]}")
     [[ ${#gxx[@]} -gt 0 ]] && is_new_gcc "${gxx[@]}" && return
     if conda_has "${conda_gcc[@]}"; then cached=("${conda_gcc[0]}"/bin/*-g++); fi
-    for name in g++ "g++-$gcc_version" "${cached[@]}"; do
+    mapfile -t others < <(type -ap g++)
+    for name in g++ "g++-$gcc_version" "${others[@]:1}" "${cached[@]}"; do
         gxx=("$name")
         is_new_gcc "$name" && return
     done

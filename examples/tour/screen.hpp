@@ -122,11 +122,11 @@ class Screen {
 
 /// "0.14 ms", right-aligned.
 inline std::string milliseconds(std::chrono::nanoseconds time, int width = 8) {
-    return std::format("{:{}.2f} ms", static_cast<double>(time.count()) / 1e6, width - 3);
+    return std::format("{:>{}}", std::format("{:.2f} ms", static_cast<double>(time.count()) / 1e6), width);
 }
 
 inline std::string seconds(std::chrono::nanoseconds time, int width = 8) {
-    return std::format("{:{}.2f} s", static_cast<double>(time.count()) / 1e9, width - 2);
+    return std::format("{:>{}}", std::format("{:.2f} s", static_cast<double>(time.count()) / 1e9), width);
 }
 
 inline std::string padded(std::string text, std::size_t width) {

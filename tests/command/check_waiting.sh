@@ -32,6 +32,10 @@ expect 0 '' run -n -E 0 orders/1 false
 [[ ! -s out ]] || fail "cron would mail this: $(cat out)"
 expect 10 '' run -n -E 010 orders/1 true
 expect 42 "another client holds 'orders/1': held by .*:$wrapper," -v run --nonblock --conflict-exit-code 42 orders/1 true
+at_nodes SET orders/2 other PX 60000 >/dev/null
+expect 1 "another client holds 'orders/2'" -v run -n orders/1 --also orders/2 true
+grep -q "another client holds 'orders/1': held by" out || fail "it names only one holder: $(cat out)"
+at_nodes DEL orders/2 >/dev/null
 
 # A signal ends the wait as it would end any program.
 start waiter.out -vv run orders/1 true

@@ -48,10 +48,13 @@ late)
 add_compile_options(-DA "$<$<CONFIG:Debug>:-DB;-DC>" "$<$<CONFIG:Release>:-DNO_1;-DNO_2>" "SHELL:-D D")
 add_library(their INTERFACE IMPORTED)
 add_compile_options("$<$<CONFIG:Debug>:-g;$<TARGET_PROPERTY:their,INTERFACE_COMPILE_OPTIONS>>" -DE)
+add_library(ours INTERFACE)
+target_compile_options(ours INTERFACE -DF)
+add_compile_options($<TARGET_PROPERTY:ours,INTERFACE_COMPILE_OPTIONS>)
 string(APPEND CMAKE_CXX_FLAGS " -fsanitize=thread")
 string(APPEND CMAKE_CXX_FLAGS_DEBUG " \"-DTEXT=a > b, c\"")
 string(APPEND CMAKE_CXX_FLAGS_RELEASE " -DNO_3")'
-    in_each_order "$flags" _GLIBCXX_DEBUG {A..E} __SANITIZE_THREAD__ 'TEXT a > b, c' '!NO_[0-9]'
+    in_each_order "$flags" _GLIBCXX_DEBUG {A..F} __SANITIZE_THREAD__ 'TEXT a > b, c' '!NO_[0-9]'
     # An option overrides CMAKE_CXX_FLAGS, as it does for the project's targets.
     in_each_order $'string(APPEND CMAKE_CXX_FLAGS " -fsanitize=address")\nadd_compile_options(-fno-sanitize=address)' \
         '!__SANITIZE_ADDRESS__'

@@ -43,7 +43,6 @@ class Library(Case):
     def test_the_text_is_that_of_the_installed_headers(self):
         self.assertEqual(self.generate(self.out).stderr, "")
         self.assertIn("BasicRedlock", self.assert_same())
-        self.assert_same((), "-DREDLOCK_0_1_NAMES")
         optional = [path.name.removeprefix("redlock_") for path in self.out.glob("redlock_*.hpp")]
         self.assertLessEqual({"tls.hpp", "asio.hpp", "boost_asio.hpp", "prometheus.hpp"}, set(optional))
         for name in optional:

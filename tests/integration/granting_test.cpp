@@ -114,7 +114,7 @@ TEST_F(Granting, R51_a_waiter_passes_on_the_notice_for_a_permit_that_it_does_not
     ASSERT_TRUE(are_queued(cluster, "gpu", 2));
     auto wide = wait_in_thread(d, one_of("gpu", 2), until_stopped);
     ASSERT_TRUE(are_queued(cluster, "gpu", 3));
-    // Versions 0.3 to 0.5 notify the first waiter, whatever its pool size.
+    // Far down a long queue, a release notifies a waiter whatever its pool size, as this one does.
     const std::string release = R"(redis.call('DEL', 'gpu/1')
         local channel, number = string.match(redis.call('ZPOPMIN', KEYS[1])[1] or '- -', '(.*) (.*)')
         return redis.call('PUBLISH', channel, number .. ' gpu/1'))";

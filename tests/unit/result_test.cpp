@@ -168,6 +168,10 @@ template <class Tested>
 constexpr bool can_be_tested = requires(Tested result) { static_cast<bool>(static_cast<Tested>(result)); };
 template <class Tested>
 constexpr bool can_be_asked = requires(Tested result) { static_cast<Tested>(result).has_value(); };
+template <class Tested>
+constexpr bool can_become_plain = requires(Tested result, errc (*code_of)(Failure)) {
+    std::move(result).transform_error(code_of);
+} || requires(Tested result) { std::move(result).value_or(*std::move(result)); };
 
 // The body of `if (locks.try_lock("a", 5s))` would run without the lock.
 TEST(Result, of_a_lock_cannot_be_tested_as_a_temporary) {
@@ -177,6 +181,7 @@ TEST(Result, of_a_lock_cannot_be_tested_as_a_temporary) {
     static_assert(can_be_tested<const Result<Lock>&> && can_be_asked<const Result<Lock>&>);
     static_assert(can_be_tested<Result<void>&&> && can_be_asked<Result<void>&&>);
     static_assert(can_be_tested<Result<int>&&> && can_be_asked<Result<int>&&>);
+    static_assert(!can_become_plain<Result<Lock>> && can_become_plain<Result<int>>);
     if (auto lock = Result<Lock>{Failure{errc::contended}}) ADD_FAILURE();
     if (const auto lock = Result<Lock>{Lock{}}; !lock) ADD_FAILURE();
 }

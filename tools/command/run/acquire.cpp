@@ -233,7 +233,8 @@ NoLock explain(const redlock::Failure& failure, const RunSettings& how, HolderRe
         const auto report = [&](const std::string& name) {
             return Clock::now() < deadline && holders.report(lead, name);
         };
-        if (std::ranges::none_of(keys, report) && holders.is_verbose) {
+        const auto reports = std::ranges::count_if(keys, report);  // none_of() would stop at the first
+        if (reports == 0 && holders.is_verbose) {
             notices.add(lead + " " + how.quoted_names());
         }
         return {Exit{how.conflict_status}, true};
