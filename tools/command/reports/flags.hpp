@@ -39,8 +39,8 @@ inline void add_reports(CLI::App& app, const Settings& settings, ReportSettings&
                         std::function<int()>& chosen) {
     const auto add = [&](const char* name, const char* description, const std::function<int()>& action) {
         return app.add_subcommand(name, description)->callback([&settings, &how, &chosen, action] {
-            how.name = unmarked({how.name}).front();
-            how.pattern = unmarked({how.pattern}).front();
+            how.name = unmarked(how.name);
+            how.pattern = unmarked(how.pattern);
             how.watch.names = unmarked(std::move(how.watch.names));
             if (settings.is_verbose()) warn_of_pattern(how);
             chosen = action;

@@ -47,10 +47,9 @@ inline std::vector<std::string> marked(int argc, char** argv) {
     return words;
 }
 
+inline std::string unmarked(const std::string& word) { return word.substr(word.starts_with(mark) ? 1 : 0); }
 inline std::vector<std::string> unmarked(std::vector<std::string> words) {
-    for (std::string& word : words) {
-        if (word.starts_with(mark)) word.erase(0, 1);
-    }
+    for (std::string& word : words) word = unmarked(word);
     return words;
 }
 
@@ -103,7 +102,7 @@ inline void add_settings(CLI::App& app, Settings& all) {
         ->type_name("TIME");
     for (CLI::Option* option : app.get_options()) {
         if (option->get_expected_min() > 0)
-            option->transform([](const std::string& word) { return unmarked({word}).front(); });
+            option->transform([](const std::string& word) { return unmarked(word); });
     }
     app.add_flag("-v,--verbose", all.verbosity, "say what happens; twice: each attempt too");
 }

@@ -21,7 +21,7 @@ inline void add_wills(CLI::App& app, const Settings& settings, WillsSettings& ho
         ->check(CLI::Range(1, 4096).description(""));
     sub->footer("Give it the holder's nodes, password, certificates and quarantine; see redlock --help.");
     sub->callback([&] {
-        how.directory = unmarked({how.directory}).front();
+        how.directory = unmarked(how.directory);
         chosen = [&] { return wills(settings, how); };
     });
 }
