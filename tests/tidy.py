@@ -112,9 +112,8 @@ def pass_together(sources):
         done = subprocess.run([*tidy(), *first.depth, text, "--", *first.command[1:], *folders],
                               cwd=first.folder, capture_output=True, text=True, errors="replace", check=False)
     if done.returncode != 0:
-        finding = re.search(r"error: (.*)", done.stdout)
-        print(f"{first.target}: reading {len(sources)} files one by one, which is slow. Together they give: "
-              f"{finding[1] if finding else done.stderr}", flush=True)
+        print(f"{first.target}: reading {len(sources)} files one by one, which is slow. Together they give:\n"
+              f"{done.stdout or done.stderr}", flush=True)
     return done.returncode == 0
 
 
