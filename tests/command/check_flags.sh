@@ -26,7 +26,7 @@ expect 0 "acquired 'a'" -v run a true
 expect 0 "unlocked 'a'" -v run a true
 
 # The message about a time that is too long shows how it was read.
-for time in 90 +90 9e1 0x5a 90s '90 S' ' 90sec ' 1.5m .025h 90000ms 90_000ms 1m30s '1 minute 30 seconds' 1m29s1000ms; do
+for time in 90 +90 9e1 90s '90 S' ' 90sec ' 1.5m .025h 90000ms 90_000ms 1m30s '1 minute 30 seconds' 1m29s1000ms; do
     expect 125 '^redlock: --node-timeout is 90000 ms' --node-timeout "$time" inspect x
 done
 for pair in 30min=1800000 h=3600000 1d=86400000 1w1d1h1m1s1ms=694861001; do

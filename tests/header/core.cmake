@@ -4,11 +4,11 @@
 #   - core/, records/ and protocol/ include only the headers listed here, so they have no I/O, thread or coroutine.
 #   - Other folders name no command that changes a lock's keys, and write no request of their own.
 
-cmake_policy(SET CMP0057 NEW) # IN_LIST
+cmake_minimum_required(VERSION 4.4)
 
 set(standard algorithm array atomic charconv chrono cstddef cstdint initializer_list limits memory mutex optional span
-             string string_view system_error utility vector)
-set(base as_size assert clock_base fields format hash list loops ref scrub sha1 small_vector stop_token time_point timers)
+             stop_token string string_view system_error utility vector)
+set(base as_size assert clock_base fields format hash list loops ref scrub sha1 small_vector time_point timers)
 set(vocabulary events fwd options result tls/session token version)
 foreach(name IN ITEMS standard base vocabulary)
   list(JOIN ${name} "|" ${name})

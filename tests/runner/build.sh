@@ -23,15 +23,14 @@ build() {
 
 # configure <preset> [cmake argument...]
 # If the compiler in PATH has changed, CMake deletes its cache and configures without the preset's variables, such as
-# the sanitizers. A second run restores them.
+# the sanitizers. A fresh run restores them.
 configure() {
-    local log=build/configure-$1.log status
-    for _ in first second; do
+    local log=build/configure-$1.log status=0
+    cmake --preset "$@" >"$log" 2>&1 || status=1
+    if grep -q 'require your cache to be deleted' -- "$log"; then
         status=0
-        cmake --preset "$@" >"$log" 2>&1 || status=1
-        grep -q 'require your cache to be deleted' -- "$log" || break
-        status=1
-    done
+        cmake --preset "$@" --fresh >"$log" 2>&1 || status=1
+    fi
     [[ $status -eq 0 ]] || cat -- "$log"
     return "$status"
 }

@@ -53,7 +53,7 @@ class Workload {
         return start(std::make_shared<Locks>(std::move(locks)));
     }
     template <class Locks>
-    [[nodiscard]] Client start(std::shared_ptr<Locks> shared) {
+    [[nodiscard]] Client start(const std::shared_ptr<Locks>& shared) {
         Client threads;
         for (std::size_t i = 0; i < settings_.threads; ++i) {
             threads.emplace_back([this, shared](const std::stop_token& stop) {
