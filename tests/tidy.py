@@ -2,8 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs clang-tidy on the files whose input has not passed before.
 
-  tidy.py [--quick] BUILD_FOLDER FILE...    takes the compiler flags from the build
-  tidy.py FILE... -- FLAG...                for files that no build on this machine compiles
+  tidy.py [--quick] [--since=COMMIT] BUILD_FOLDER FILE...    takes the compiler flags from the build
+  tidy.py FILE... -- FLAG...                                 for files that no build on this machine compiles
+
+--since reads only the files that differ from that commit, and one more for each header that differs.
 
 --quick runs the same checks several times as fast, and may miss a finding:
 
@@ -41,6 +43,35 @@ class Source:
     folder: str = "."  # the command's working directory
     target: str = ""  # empty if the file must be read alone
     depth: tuple = ()  # the options that limit what clang-tidy reads
+
+
+@functools.cache
+def includes_of(path):
+    """Returns the project's headers that the file includes directly."""
+    names = re.findall(r'^#include [<"](.*?)[>"]', path.read_text(encoding="utf-8"), re.MULTILINE)
+    folders = (path.parent, *(ROOT / name for name in ("include", "tests", "tools/command", "examples")))
+    return {(folder / name).resolve() for name in names for folder in folders if (folder / name).is_file()}
+
+
+def files_in(path):
+    """Returns the file and all the project's headers that it includes."""
+    found, fresh = set(), {path}
+    while fresh:
+        found |= fresh
+        fresh = set().union(*map(includes_of, fresh)) - found
+    return found
+
+
+def changed_since(commit, paths):
+    """Chooses among the paths so that each changed file is read once, if any of them includes it."""
+    listings = (["diff", "--name-only", commit], ["ls-files", "--others", "--exclude-standard"])
+    unread = {ROOT / name for words in listings
+              for name in subprocess.check_output(["git", "-C", ROOT, *words], text=True).splitlines()}
+    for path in sorted(paths, key=lambda path: path not in unread):
+        files = files_in(path)
+        if files & unread:
+            unread -= files
+            yield path
 
 
 def sources_in(build, paths, is_quick):
@@ -151,10 +182,14 @@ def main(arguments):
         end = arguments.index("--")
         return check([Source(pathlib.Path(name).resolve(), tuple(arguments[end:]), ("clang++-22", *arguments[end + 1:]))
                       for name in arguments[:end]])
-    paths = [pathlib.Path(name).resolve() for name in arguments if name != "--quick"]
+    paths = [pathlib.Path(name).resolve() for name in arguments if not name.startswith("--")]
     if len(paths) < 2:
         sys.exit(__doc__)
-    return check(list(sources_in(paths[0], paths[1:], "--quick" in arguments)))
+    build, *paths = paths
+    for word in arguments:
+        if word.startswith("--since="):
+            paths = list(changed_since(word.removeprefix("--since="), paths))
+    return check(list(sources_in(build, paths, "--quick" in arguments)))
 
 
 if __name__ == "__main__":

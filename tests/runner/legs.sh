@@ -166,23 +166,32 @@ has_our_clang_tidy() {
 leg_tidy() {
     has_our_clang_tidy || return 0
     configure dev-clang
+    if [[ $gate == yes ]]; then
+        # The rest has passed in the last release.
+        { own_sources && new_tests; } | xargs -0 tests/tidy.py --quick "--since=$(last_release)" build/dev-clang
+        return
+    fi
     # The tests and the benchmarks take most of the time in depth, because each file includes the whole library.
-    local folders=(examples tools src/redlock_c.cpp) depth=() depth_of_tests=(--quick) status=0
-    if [[ $gate == yes ]]; then depth=(--quick); fi
-    if [[ $long == yes ]]; then folders+=(bench) depth_of_tests=(); fi
-    { printf '%s\0' build/dev-clang/tests/header/all_headers.cpp &&
-        find "${folders[@]}" \( -name '*.cpp' -o -name '*.c' \) -not -path 'bench/compare/*' -print0; } |
-        xargs -0 tests/tidy.py "${depth[@]}" build/dev-clang || status=1
+    local folders=() depth_of_tests=(--quick) status=0
+    if [[ $long == yes ]]; then folders=(bench) depth_of_tests=(); fi
+    own_sources "${folders[@]}" | xargs -0 tests/tidy.py build/dev-clang || status=1
     new_tests | xargs -0 -r tests/tidy.py "${depth_of_tests[@]}" build/dev-clang
     return "$status"
 }
 
+# own_sources [folder...]: lists the sources of the library, the examples, the command and these folders.
+own_sources() {
+    printf '%s\0' build/dev-clang/tests/header/all_headers.cpp
+    find examples tools src/redlock_c.cpp "$@" \( -name '*.cpp' -o -name '*.c' \) -not -path 'bench/compare/*' -print0
+}
+
 # Lists the test sources that were added after this commit. clang-tidy checks no other tests.
 new_tests() {
-    local release=69b8ca7
+    local release=69b8ca7 paths=('tests/*.cpp' 'tests/*.c' ':!*opentelemetry*' ':!tests/mysql')
+    paths+=(':!tests/consumer/module') # clang-tidy cannot import the module
     if git cat-file -e "$release"; then
-        git diff -z --name-only --diff-filter=A "$release" -- 'tests/*.cpp' 'tests/*.c' ':!*opentelemetry*' ':!tests/mysql'
-        git ls-files -z --others --exclude-standard -- 'tests/*.cpp' 'tests/*.c' ':!*opentelemetry*' ':!tests/mysql'
+        git diff -z --name-only --diff-filter=A "$release" -- "${paths[@]}"
+        git ls-files -z --others --exclude-standard -- "${paths[@]}"
     else
         skip 'clang-tidy on the tests, because git cannot tell which are new' >&2
     fi

@@ -62,6 +62,8 @@ open_rounds() {
     done
 }
 
+last_release() { awk '/^[0-9]/ { last = $2 } END { print last }' tests/compat/releases.txt; }
+
 is_system_leg() { [[ " ${system_legs[*]:-} " == *" $1 "* ]]; }
 
 # system_entry_of <part>: prints the file that says that the part has passed on today's files for the systems.
@@ -74,7 +76,7 @@ can_wait_for_release() {
     is_system_leg "$1" && [[ ! -e $record/$1-failed ]] || return 1
     [[ ! -e $(system_entry_of "$1") ]] || return 0
     read -r -d '' -a paths <<<"${reads[systems]}" || true
-    commit=$(awk '/^[0-9]/ { last = $2 } END { print last }' tests/compat/releases.txt)
+    commit=$(last_release)
     changes=$(git diff -U0 "$commit" -- "${paths[@]}" 2>/dev/null) || return 1
     [[ -z $changes && -z $(git ls-files --others --exclude-standard -- "${paths[@]}") ]]
 }

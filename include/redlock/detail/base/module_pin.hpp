@@ -10,7 +10,6 @@
 #endif
 
 #include <atomic>
-#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <utility>
@@ -104,7 +103,7 @@ struct LoadedModule {
     LoadedModule ours{0, ""};
     visit_modules(keep_nearest, &ours);
     if (*ours.name == '\0') return;
-    this_module.open = std::bit_cast<decltype(this_module.open)>(find_symbol(RTLD_DEFAULT, "dlopen"));
+    this_module.open = reinterpret_cast<decltype(this_module.open)>(find_symbol(RTLD_DEFAULT, "dlopen"));
     this_module.open_flags = RTLD_LAZY | RTLD_NOLOAD;
     this_module.close = find_symbol(RTLD_DEFAULT, "dlclose");
     if (this_module.open == nullptr || this_module.close == nullptr) return;
