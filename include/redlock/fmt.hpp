@@ -8,8 +8,12 @@
 #include <fmt/format.h>
 #endif
 
+namespace fmt {
+
 /// Format a Failure as its message, and an errc as its name. They take the specifiers of a string.
 template <>
-struct fmt::formatter<redlock::errc> : redlock::detail::TextFormatter<fmt::formatter<fmt::string_view>> {};
+struct formatter<redlock::errc> : redlock::detail::TextFormatter<fmt::formatter<fmt::string_view>> {};
 template <>
-struct fmt::formatter<redlock::Failure> : redlock::detail::TextFormatter<fmt::formatter<fmt::string_view>> {};
+struct formatter<redlock::Failure> : redlock::detail::TextFormatter<fmt::formatter<fmt::string_view>> {};
+
+}  // namespace fmt
