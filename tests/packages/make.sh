@@ -33,7 +33,8 @@ fi
 printf 'making the packages ...\n'
 {
     cmake -S . -B "$out/tree" -G Ninja "${options[@]}" -DREDLOCK_BUILD_TESTS=OFF -DREDLOCK_BUILD_BENCH=OFF \
-        -DREDLOCK_BUILD_EXAMPLES=OFF -DREDLOCK_BUILD_C=ON -DREDLOCK_BUILD_TOOLS=ON -DCMAKE_INSTALL_PREFIX=/usr
+        -DREDLOCK_BUILD_EXAMPLES=OFF -DREDLOCK_BUILD_C=ON -DREDLOCK_BUILD_TOOLS=ON -DREDLOCK_UNITY=ON \
+        -DCMAKE_INSTALL_PREFIX=/usr
     cmake --build "$out/tree"
     cd -- "$out" && cpack -G DEB --config "$out/tree/CPackConfig.cmake"
 } >"$out/build.log" 2>&1 || fail "$(tail -n 20 "$out/build.log")"
