@@ -44,7 +44,10 @@ emulated() {
 toolchain_aarch64() { emulated aarch64-linux-gnu aarch64; }
 
 # Besides its pointers, time_t has 32 bits, long double has 64, and char is unsigned.
-toolchain_arm32() { emulated arm-linux-gnueabihf arm; }
+toolchain_arm32() {
+    emulated arm-linux-gnueabihf arm
+    export TMPDIR=/dev/shm # qemu passes on the 64-bit offsets of ext4's directories, which zig's libc++ cannot read
+}
 
 toolchain_macos() {
     zig aarch64-macos Darwin

@@ -192,7 +192,8 @@ TEST(Result, converts_to_and_from_a_plain_expected) {
     const std::expected<bool, Failure> failure = Result<bool>{sample()};
     ASSERT_FALSE(failure.has_value());
     EXPECT_EQ(Result<bool>{failure}.error().message(), sample().message());
-    EXPECT_EQ(Result<void>{std::unexpected{sample()}}.error(), errc::contended);
+    // zig's libc++ also declares the old function std::unexpected(), which makes that name ambiguous.
+    EXPECT_EQ(Result<void>{Result<void>::unexpected_type{sample()}}.error(), errc::contended);
     EXPECT_EQ(Result<int>{sample()}.value_or(3), 3);
 }
 
