@@ -12,7 +12,7 @@
 #   tests/run.sh --search         one round of fresh schedules, fuzzing, chaos and planted defects; adds to tests/findings.txt
 #   tests/run.sh --status         lists what a release still needs on these files
 #   tests/run.sh --afresh         ignores which parts have passed
-#   tests/run.sh --leg NAME       only that part (may be repeated); with --gate or --long, as that run does it
+#   tests/run.sh --leg NAME       only that part (may be repeated); with --long, as that run does it
 #   tests/run.sh --fuzz SECONDS   only the fuzz targets, each for that long
 #   tests/run.sh --chaos SECONDS  only fault injection on real nodes and clients, for that long (3 or more)
 #   tests/run.sh --no-setup       installs nothing
@@ -156,7 +156,6 @@ while [[ $# -gt 0 ]]; do
 done
 
 [[ $all == no && $search == no ]] || gate=no # .ci/run passes --gate with these too
-[[ $gate == no ]] || counts=no
 
 is_whole=no # whether the options stand for all parts of --all or --search
 if [[ ${#legs[@]} -gt 0 ]]; then

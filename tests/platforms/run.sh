@@ -29,6 +29,7 @@ cache=$conda_cache/platforms
 prefix=$cache/$platform # its compilers, hiredis and GoogleTest
 folder=build/platforms/$platform
 optimization=-O1
+posix=OFF
 
 skip() {
     printf 'skipped: %s: %s\n' "$platform" "$*"
@@ -122,7 +123,7 @@ build_for_platform() {
     cmake_for_platform . "$folder" -DCMAKE_BUILD_TYPE=Debug "-DCMAKE_CXX_FLAGS_DEBUG=$optimization -D_GLIBCXX_ASSERTIONS" \
         "-DCMAKE_FIND_ROOT_PATH=$prefix" -DCMAKE_FIND_ROOT_PATH_MODE_{INCLUDE,LIBRARY,PACKAGE}=ONLY \
         -DCMAKE_FIND_ROOT_PATH_MODE_PROGRAM=NEVER -DCMAKE_PREFIX_PATH=/ -DPKG_CONFIG_EXECUTABLE=false \
-        -DREDLOCK_{ASSERTIONS,BUILD_C,BUILD_COMPILED,SHORT_SET,UNITY,WERROR}=ON -DREDLOCK_BUILD_BENCH=OFF
+        -DREDLOCK_{ASSERTIONS,BUILD_C,BUILD_COMPILED,SHORT_SET,UNITY,WERROR}=ON -DREDLOCK_BUILD_BENCH=OFF "-DREDLOCK_POSIX=$posix"
     cmake --build "$folder" -j "$(compilers_that_fit)" --target redlock_c redlock_c_static "$@" -- -k 0
     link_c_program
 }
@@ -144,20 +145,21 @@ run_suites() {
     run_tests_in "$folder" "$*"
 }
 
-# Compiles each header that needs another library, and links them. Only the headers of those libraries are here.
+# Compiles the headers that need another library, and links them. Only the headers of those libraries are here.
 link_optional_headers() {
-    local names=(tls asio boost_asio prometheus opentelemetry) name objects=()
     conda asio=1.36.0 libboost-headers=1.91.0 openssl=3.6 prometheus-cpp=1.3.0 libopentelemetry-cpp-headers=1.27.0
-    echo "compiling the optional headers: ${names[*]}"
-    for name in "${names[@]}"; do
-        echo "#include <redlock/$name.hpp>" >"$folder/$name.cpp"
-        objects+=("$folder/$name.o")
-    done
-    printf '%s\n' "${names[@]}" | xargs -P "$jobs" -I '{}' "$prefix/bin/c++" -std=c++23 -O0 \
-        -W{all,extra,conversion,shadow,error} -Iinclude -isystem "$prefix/include" -idirafter "$conda/include" \
-        -c "$folder/{}.cpp" -o "$folder/{}.o"
-    echo 'int main() {}' >"$folder/main.cpp"
-    "$prefix/bin/c++" -pthread "$folder/main.cpp" "${objects[@]}" "$prefix/lib/libhiredis.a" -o "$folder/optional_headers"
+    echo 'compiling the optional headers'
+    printf '#include <redlock/%s.hpp>\n' tls asio prometheus opentelemetry >"$folder/optional.cpp"
+    printf '%s\n' '#include <redlock/boost_asio.hpp>' 'int main() {}' >"$folder/main.cpp" # it cannot share a file with asio.hpp
+    "$prefix/bin/c++" -std=c++23 -O0 -pthread -W{all,extra,conversion,shadow,error} -Iinclude -isystem "$prefix/include" \
+        -idirafter "$conda/include" "$folder"/{main,optional}.cpp "$prefix/lib/libhiredis.a" -o "$folder/optional_headers"
+}
+
+# only_link [target...]: for a system whose programs cannot run here.
+only_link() {
+    optimization=-O0
+    build_for_platform example_testing_googletest example_hello "$@"
+    link_optional_headers
 }
 
 mkdir -p -- "$prefix/bin"
@@ -168,13 +170,11 @@ alone install_dependencies
 
 "$prefix/bin/c++" -dM -E -x c++ /dev/null | sed -n 's/^#define __VERSION__ //p' # zig refuses --version for some targets
 case $platform in
-libcxx) run_suites unit sim integration async testing ;;
-musl) run_suites unit async testing ;;
-aarch64 | arm32) run_suites unit testing ;;
-macos | freebsd)
-    optimization=-O0 # nothing runs here
-    build_for_platform redlock_header_tests redlock_unit_tests example_testing_googletest example_hello
-    link_optional_headers
-    ;;
+libcxx) posix=ON && run_suites unit integration async testing ;; # the closest to macOS that runs here
+musl) run_suites async testing ;;
+aarch64) run_suites testing ;;
+arm32) run_suites unit testing ;;
+macos) only_link redlock_header_tests redlock_unit_tests ;;
+freebsd) only_link ;;
 *) echo "$0 has no checks for $platform" >&2 && exit 2 ;;
 esac

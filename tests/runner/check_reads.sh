@@ -20,7 +20,7 @@ done < <(tr -s ' ' '\n' <<<"$read_by_all ${reads[*]}" | sed 's/^!//' | sort -u |
 
 # The linters and the compiler read every source, so they prove nothing here.
 table=$(for leg in "${all_legs[@]}"; do
-    [[ $leg == @(format|shell|python|tidy|compile|docs|site) ]] || files_of "$leg" | sed "s/\$/ $leg/"
+    [[ $leg == @(format|shell|python|tidy*|compile|docs|site) ]] || files_of "$leg" | sed "s/\$/ $leg/"
 done)
 unread=$(grep -E '^(include|src|cmake|tools|examples|packaging|bench|tests)/' <<<"$project" |
     grep -vE '[.]md$|^tests/(mutants/|boundary/|docs/|findings)' | grep -vxFf <(cut -d ' ' -f 1 <<<"$table")) || true
@@ -32,9 +32,9 @@ repeats() {
     found=$(awk -v file="$1" '$1 == file { print $2 }' <<<"$table" | xargs)
     [[ $found == "$2" ]] || fail "an edit to $1 repeats '$found', not '$2'"
 }
-repeats tests/integration/late_test.cpp 'main oldest-redis newest-redis asan-ubsan tsan-clang'
+repeats tests/integration/late_test.cpp 'main oldest-redis newest-redis tsan-clang asan-ubsan'
 repeats tests/integration/basics_test.cpp \
-    'main oldest-redis newest-redis asan-ubsan tsan-clang optimised matrix libcxx'
+    'main oldest-redis newest-redis tsan-clang asan-ubsan optimised libcxx'
 repeats tests/chaos/judge.cpp 'faults network'
 repeats tests/model/will.hpp 'model'
 repeats README.md 'manual'

@@ -21,7 +21,6 @@ echo '#include "../../deep.hpp"' >tests/two/shared.hpp
 touch tests/one/README.md tests/two/{shared,test}.cpp deep.hpp
 commit
 
-runs one 0 --gate
 ONE=false runs 'one two rest' 1
 runs '' 1 --status && said 'still needs one'
 runs one 0 && said 'in all'
@@ -48,6 +47,11 @@ runs one 0 --leg one
 runs 'two rest' 0
 ONE=false runs one 1 --leg one
 runs one 0
+
+# The gate runs all its parts each time, and they count too.
+echo >>deep.hpp
+for _ in first second; do runs one 0 --gate; done
+runs 'two rest' 0
 
 # A part does not count if it has skipped something, or if one of its files has changed meanwhile.
 echo >>deep.hpp && commit

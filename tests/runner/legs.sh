@@ -6,21 +6,22 @@
 gate_legs=(format shell python asan tsan-clang tidy suites)
 # The parts that mostly wait come early, and those that run in the background meanwhile come last.
 all_legs=(format shell python site compile docs runner bench faults network compat main oldest-redis newest-redis command
-    examples manual unit sim consumer asan-ubsan tsan-clang packages bare model tidy mysql optimised matrix macos
-    freebsd libcxx musl aarch64 arm32)
+    examples manual unit consumer tsan-clang asan-ubsan tsan-rest sim packages bare model tidy tidy-deep mysql optimised
+    opentelemetry macos freebsd libcxx musl aarch64 arm32)
 # Unless a release is due, --all runs these only after a change to the files that reads.sh lists as "systems".
 system_legs=(macos freebsd musl aarch64 arm32)
 long_legs=(tsan posix long)
 search_legs=(seeds fuzz chaos mutants boundary)
 # These only compute and have no deadlines, and the others often leave a processor idle.
-background_legs=(model tidy macos freebsd)
+background_legs=(model tidy tidy-deep macos freebsd)
 # These only build in the background, because their tests have deadlines.
-prebuilt_legs=(optimised matrix libcxx musl aarch64 arm32)
+prebuilt_legs=(asan-ubsan optimised opentelemetry libcxx musl aarch64 arm32)
 declare -A about=(
     [format]='clang-format on the C and C++ files'
     [shell]='shellcheck on the shell scripts'
     [python]='flake8 on the Python files; mypy on those outside tests'
-    [tidy]='clang-tidy on all headers, the examples, the command and the newer tests'
+    [tidy]='clang-tidy, quickly, on the files that differ from the last release'
+    [tidy-deep]='clang-tidy in depth, on the library and the command'
     [site]='builds the documentation site and the API reference; warnings fail'
     [compile]='g++ builds everything, and a part must run each test'
     [docs]='the documents, the licence lines and the lists of mutants and planted mistakes match the code'
@@ -32,7 +33,7 @@ declare -A about=(
     [main]='g++: the suites on real servers'
     [oldest-redis]='the integration suite and the command on Redis 6.2.6; needs micromamba'
     [newest-redis]='the same on Redis 8.8 and Valkey 9.1'
-    [optimised]='g++ -O2: the suites with the short set, the command and the frozen programs'
+    [optimised]='g++ -O2: the short set, TLS, asynchronous calls, the command and the frozen programs'
     [command]='the redlock command'
     [examples]='the examples and their script'
     [consumer]="each public header alone, and a user's project with every way to get the library"
@@ -41,13 +42,14 @@ declare -A about=(
     [network]='resets, lost packets and stalls between hosts in network namespaces; needs root'
     [mysql]='the fence for MySQL and MariaDB, on MariaDB; MYSQL_SERVER names another server program'
     [asan-ubsan]='AddressSanitizer and UndefinedBehaviorSanitizer'
-    [tsan-clang]='ThreadSanitizer with clang++'
+    [tsan-clang]='ThreadSanitizer with clang++, on the suites with real servers except TLS'
+    [tsan-rest]='the same on the unit tests and TLS'
     [packages]='the Debian packages, the vcpkg port and the Conan recipe'
     [bare]='builds the Debian packages, and installs and uses them in a bare Debian; needs root'
-    [matrix]='clang++ with the POSIX calls: unit tests and the short set; OpenTelemetry and Catch2 3; needs micromamba'
-    [libcxx]='clang++ 22 with libc++: unit tests, simulations and the short set; needs micromamba'
-    [musl]='musl, linked statically: unit tests, asynchronous calls and the test nodes; needs micromamba'
-    [aarch64]='64-bit ARM under qemu: unit tests and the test nodes; needs micromamba'
+    [opentelemetry]='OpenTelemetry and Catch2 3; needs micromamba'
+    [libcxx]='clang++ 22 with libc++ and the POSIX calls: unit tests and the short set; needs micromamba'
+    [musl]='musl, linked statically: asynchronous calls and the test nodes; needs micromamba'
+    [aarch64]='64-bit ARM under qemu: the test nodes; needs micromamba'
     [arm32]='32-bit ARM under qemu: unit tests and the test nodes; needs micromamba'
     [macos]='compiles and links for macOS on ARM; needs micromamba'
     [freebsd]='compiles and links for FreeBSD; needs micromamba'
@@ -71,14 +73,16 @@ declare -A needs=(
     [shell]='shell'
     [python]='python'
     [tidy]='build test headers tidy'
+    [tidy-deep]='build test headers tidy'
     [site]='docs'
     [asan]='build run test headers servers sanitize'
     [asan-ubsan]='build run test headers servers sanitize'
     [tsan-clang]='build run test headers servers sanitize'
+    [tsan-rest]='build run test headers servers sanitize'
     [sim]='build run test sanitize'
     [fuzz]='build test sanitize'
     [bare]='build packages root'
-    [matrix]='build run test headers servers tidy'
+    [opentelemetry]='build run test headers servers tidy'
     [libcxx]='build run test'
     [aarch64]='build run test aarch64'
     [arm32]='build run test arm32'
@@ -163,26 +167,25 @@ has_our_clang_tidy() {
     return 1
 }
 
+# The other files have passed in the last release.
 leg_tidy() {
     has_our_clang_tidy || return 0
     configure dev-clang
-    if [[ $gate == yes ]]; then
-        # The rest has passed in the last release.
-        { own_sources && new_tests; } | xargs -0 tests/tidy.py --quick "--since=$(last_release)" build/dev-clang
-        return
-    fi
-    # The tests and the benchmarks take most of the time in depth, because each file includes the whole library.
-    local folders=() depth_of_tests=(--quick) status=0
-    if [[ $long == yes ]]; then folders=(bench) depth_of_tests=(); fi
-    own_sources "${folders[@]}" | xargs -0 tests/tidy.py build/dev-clang || status=1
-    new_tests | xargs -0 -r tests/tidy.py "${depth_of_tests[@]}" build/dev-clang
-    return "$status"
+    { own_sources examples && new_tests; } | xargs -0 tests/tidy.py --quick "--since=$(last_release)" build/dev-clang
 }
 
-# own_sources [folder...]: lists the sources of the library, the examples, the command and these folders.
+# Each file includes the whole library, so the examples, the benchmarks and the tests take too long for each night.
+leg_tidy_deep() {
+    has_our_clang_tidy || return 0
+    configure dev-clang
+    if [[ $long == yes ]]; then own_sources examples bench && new_tests; else own_sources; fi |
+        xargs -0 tests/tidy.py build/dev-clang
+}
+
+# own_sources [folder...]: lists the sources of the library, the command and these folders.
 own_sources() {
     printf '%s\0' build/dev-clang/tests/header/all_headers.cpp
-    find examples tools src/redlock_c.cpp "$@" \( -name '*.cpp' -o -name '*.c' \) -not -path 'bench/compare/*' -print0
+    find tools src/redlock_c.cpp "$@" \( -name '*.cpp' -o -name '*.c' \) -not -path 'bench/compare/*' -print0
 }
 
 # Lists the test sources that were added after this commit. clang-tidy checks no other tests.
@@ -280,7 +283,7 @@ leg_asan_ubsan() {
     has_clang_sanitizers || preset=asan-ubsan
     sanitize "$preset" "$asan_suites $tsan_suites"
     # The part "sim" runs the simulators with both sanitizers.
-    if [[ $long == yes ]]; then
+    if [[ $long == yes && -z ${is_in_background:-} ]]; then
         build "$preset" redlock_suites
         run_tests "$preset" 'sim sim-slow metrics'
     fi
@@ -288,15 +291,15 @@ leg_asan_ubsan() {
 
 leg_tsan() { sanitize tsan "$asan_suites $tsan_suites"; }
 
-leg_tsan_clang() {
+# Another test of Flight puts the same load on the same threads.
+leg_tsan_clang() { with_clang_tsan "$tsan_suites" -E 'Flight.*takes_as_much_memory'; }
+leg_tsan_rest() { with_clang_tsan "$asan_suites"; }
+
+# with_clang_tsan <suites> [ctest argument...]
+with_clang_tsan() {
     local preset=tsan-clang
     has_clang_sanitizers || preset=tsan
-    if [[ $gate == yes ]]; then
-        # Another test of Flight puts the same load on the same threads.
-        sanitize "$preset" "$tsan_suites" -E 'Flight.*takes_as_much_memory'
-    else
-        sanitize "$preset" "$asan_suites $tsan_suites"
-    fi
+    sanitize "$preset" "$@"
 }
 
 # Older ThreadSanitizer runtimes fail if the kernel randomises too many address bits.
@@ -311,6 +314,7 @@ sanitize() {
     local suite targets=()
     for suite in $2; do targets+=("redlock_${suite}_tests"); done
     build "$1" "${targets[@]}"
+    [[ -z ${is_in_background:-} ]] || return 0
     without_address_randomness run_tests "$1" "${2/integration/integration integration-slow}" "${@:3}"
 }
 
@@ -332,10 +336,11 @@ leg_main() {
     run_tests ci "${part_labels[main]}"
 }
 
+# The other suites compile most of what they test themselves, without optimisation.
 leg_optimised() {
-    build optimised all
+    build optimised redlock_{integration,tls,async,asio}_tests redlock_{command,compat_gate} tests/command/all
     [[ -z ${is_in_background:-} ]] || return 0
-    run_tests optimised 'unit sim memory fuzz integration tls async asio testing command'
+    run_tests optimised 'integration tls async asio command'
     # The frozen programs use every public name.
     run_tests optimised compat -R 'compat[.](release_0_[0-9]+|c_recompiled)$'
 }

@@ -19,6 +19,7 @@ versions='tests/runner/versions.sh tools/conda.sh'
 on_servers="$(folders_of integration command) tools/command docs/operate $versions"
 consumed="$installed tests/consumer tests/compat/release_* tests/compat/with_node.sh tests/support/*.sh examples/quickstart.cpp
     tests/c/sites"
+linted="$library *.h *.c *.hpp *.cpp *.clang-tidy tests/tidy.py"
 cross_built="$(folders_of unit header) $platform examples/hello.cpp examples/testing/googletest.cpp"
 
 # shellcheck disable=SC2086  # lists of words
@@ -26,21 +27,22 @@ declare -A reads=(
     [format]='*.h *.c *.hpp *.cpp *.clang-format'
     [shell]='*.sh *.bash .ci/run'
     [python]='*.py .flake8'
-    [tidy]="$library *.h *.c *.hpp *.cpp *.clang-tidy tests/tidy.py"
+    [tidy]=$linted
+    [tidy-deep]=$linted
     [site]='*.md docs include'
     [compile]="$library *.h *.c *.hpp *.cpp *.map"
     [unit]="$(folders_of unit memory) tests/platforms/*pp"
     [sim]=$(folders_of sim fuzz)
     [main]=$(folders_of $real_time_suites metrics host)' examples/metrics examples/c'
     [asan-ubsan]=$(folders_of $asan_suites $tsan_suites)' examples/c'
-    [tsan-clang]=$(folders_of $asan_suites $tsan_suites)' examples/c'
+    [tsan-clang]=$(folders_of $tsan_suites)' examples/c'
+    [tsan-rest]=$(folders_of $asan_suites)
     [command]="$(folders_of command) tools/command examples/metrics/rules.yml"
     [examples]="$(folders_of examples) examples tools/command tools/progress.sh"
     [consumer]="$consumed tests/header tools/single_header.py"
     [oldest-redis]=$on_servers
     [newest-redis]=$on_servers
-    [optimised]="$(folders_of unit sim memory fuzz tls async asio testing command compat header) $short_set
-        tools/command examples"
+    [optimised]="$(folders_of tls async asio command compat) $short_set tools/command examples/metrics/rules.yml"
     [compat]="$(folders_of compat) tools/release.sh"
     [faults]=$(folders_of chaos)
     [network]="$(folders_of network) tools/command"
@@ -51,11 +53,11 @@ declare -A reads=(
     [packages]="$installed CHANGELOG.md packaging tools tests/packages tests/consumer/project
         tests/compat/release_0_7_c.c tests/compat/with_node.sh tests/runner/search.sh"
     [bare]="$installed packaging tools tests/packages tests/roots"
-    [matrix]="$(folders_of unit async testing opentelemetry consumer) $short_set $versions tests/docs/blocks.py
+    [opentelemetry]="$(folders_of opentelemetry consumer) $versions tests/docs/blocks.py
         tests/compat/release_* tests/compat/with_node.sh docs/operate/monitoring.md examples/testing *.clang-tidy tests/tidy.py"
-    [libcxx]="$(folders_of unit sim async testing) $short_set $platform"
-    [musl]="$(folders_of unit async testing) $platform"
-    [aarch64]="$(folders_of unit testing) $platform"
+    [libcxx]="$(folders_of unit async testing) $short_set $platform"
+    [musl]="$(folders_of async testing) $platform"
+    [aarch64]="$(folders_of testing) $platform"
     [arm32]="$(folders_of unit testing) $platform"
     [macos]=$cross_built
     [freebsd]=$cross_built

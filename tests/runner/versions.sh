@@ -42,18 +42,18 @@ leg_newest_redis() {
 }
 
 # Debian 12 has neither OpenTelemetry nor Catch2 3.
-leg_matrix() {
+leg_opentelemetry() {
     local prefix status=0
     from_conda libopentelemetry-cpp=1.27.0 catch2=3.16.0
     [[ -n $prefix ]] || return 0
     local -x CMAKE_PREFIX_PATH=$prefix # also for the user's project
-    build matrix example_testing_catch2 redlock_compat_release_0_7_opentelemetry \
-        redlock_{unit,integration,async,testing,opentelemetry}_tests
+    build opentelemetry example_testing_catch2 redlock_compat_release_0_7 redlock_opentelemetry_tests
     [[ -z ${is_in_background:-} ]] || return 0
-    run_tests matrix 'unit integration async testing opentelemetry' || status=1
-    run_tests matrix frameworks -R catch2 || status=1
+    run_tests opentelemetry opentelemetry || status=1
+    run_tests opentelemetry compat -R '^compat[.]release_' || status=1
+    run_tests opentelemetry frameworks -R catch2 || status=1
     # The part "docs" skips the examples of traces.
-    CPLUS_INCLUDE_PATH=$prefix/include run_tests matrix docs -R '^docs[.]code$' || status=1
+    CPLUS_INCLUDE_PATH=$prefix/include run_tests opentelemetry docs -R '^docs[.]code$' || status=1
     if has_our_clang_tidy; then
         tests/tidy.py tests/opentelemetry/*.cpp tests/consumer/project/opentelemetry.cpp \
             -- -std=c++23 -Iinclude -Itests -DREDLOCK_COMPILED -idirafter "$prefix/include" || status=1
