@@ -7,7 +7,7 @@ set -euo pipefail
 
 cat >tests/runner/legs.sh <<'END'
 gate_legs=(only)
-declare -A about=([only]=stand-in)
+declare -A about=([only]=stand-in) reads=()
 leg_only() { run_tests_in build/plant "$LABELS"; }
 END
 cat >plant.cpp <<'END'
