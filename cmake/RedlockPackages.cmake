@@ -36,12 +36,13 @@ set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON)
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY ">=")
 set(CPACK_POST_BUILD_SCRIPTS "${CMAKE_CURRENT_LIST_DIR}/RedlockDebianScripts.cmake")
 
-# dpkg-shlibdeps reads the system's libstdc++, and would ask for one that is too old to start our code.
+# dpkg-shlibdeps reads the system's libstdc++, and asks for one that is too old to start our code. A package may depend
+# on libstdc++ only once.
 if(NOT REDLOCK_HAS_LIBCXX)
-  set(CPACK_DEBIAN_REDLOCK_PACKAGE_DEPENDS "libstdc++6 (>= 16)")
+  set(CPACK_DEBIAN_REDLOCK_PACKAGE_BREAKS "libstdc++6 (<< 16)")
   if(NOT redlock_has_static_runtime)
-    set(CPACK_DEBIAN_REDLOCK-C_PACKAGE_DEPENDS "${CPACK_DEBIAN_REDLOCK_PACKAGE_DEPENDS}")
-    set(CPACK_DEBIAN_TOOLS_PACKAGE_DEPENDS "${CPACK_DEBIAN_REDLOCK_PACKAGE_DEPENDS}")
+    set(CPACK_DEBIAN_REDLOCK-C_PACKAGE_BREAKS "${CPACK_DEBIAN_REDLOCK_PACKAGE_BREAKS}")
+    set(CPACK_DEBIAN_TOOLS_PACKAGE_BREAKS "${CPACK_DEBIAN_REDLOCK_PACKAGE_BREAKS}")
   endif()
 endif()
 

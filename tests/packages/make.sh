@@ -51,7 +51,7 @@ printf 'checking them ...\n'
 lintian --allow-root --fail-on error,warning "${packages[@]}" || fail 'lintian objects, see above'
 library=$(dpkg-deb --field libredlock[0-9]*.deb Package)
 [[ $(dpkg-deb --field redlock-dev*.deb Depends) == *"$library (= "* ]] || fail "redlock-dev does not depend on $library"
-[[ $(dpkg-deb --field libredlock[0-9]*.deb Depends) == *'libstdc++6 (>= 16'* ]] || fail "$library installs where it cannot start"
+[[ $(dpkg-deb --field libredlock[0-9]*.deb Breaks) == 'libstdc++6 (<< 16)' ]] || fail "$library installs where it cannot start"
 for package in libredlock-c1_*.deb redlock-tools_*.deb; do
     [[ $(dpkg-deb --field "$package" Depends) != *libstdc++* ]] || fail "$package does not carry its C++ runtime"
 done
