@@ -34,6 +34,8 @@ cd -- "$1"
 export CONAN_HOME=$PWD/home
 echo '{"remotes": []}' >home/remotes.json
 echo 'tools.cmake.cmaketoolchain:generator=Ninja' >home/global.conf
+# conda-forge's Conan is older than our compilers.
+echo 'compiler: {gcc: {version: ["16"]}, clang: {version: ["22"]}}' >home/settings_user.yml
 
 conan() { "$program" "$@" >log 2>&1 || fail "conan $*: $(tail -n 30 log)"; }
 
