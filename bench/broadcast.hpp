@@ -20,7 +20,7 @@
 #include <cstdint>
 #include <optional>
 #include <random>
-#include <redlock/redlock.hpp>
+#include <redlock/custom.hpp>
 #include <stdexcept>
 #include <string>
 #include <string_view>

@@ -21,7 +21,7 @@
 #include <memory>
 #include <optional>
 #include <random>
-#include <redlock/redlock.hpp>
+#include <redlock/custom.hpp>
 #include <stdexcept>
 #include <string>
 #include <string_view>
