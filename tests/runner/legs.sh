@@ -6,7 +6,7 @@
 gate_legs=(format shell python asan tsan-clang tidy suites)
 # The parts that mostly wait come early, and those that run in the background meanwhile come last.
 all_legs=(format shell python site compile docs runner bench faults network compat main oldest-redis newest-redis command
-    examples manual unit consumer tsan-clang asan-ubsan tsan-rest sim packages bare model tidy tidy-deep mysql optimised
+    examples manual unit packages bare consumer tsan-clang asan-ubsan tsan-rest sim model tidy tidy-deep mysql optimised
     opentelemetry macos freebsd libcxx musl aarch64 arm32)
 # Unless a release is due, --all runs these only after a change to the files that reads.sh lists as "systems".
 system_legs=(macos freebsd musl aarch64 arm32)
