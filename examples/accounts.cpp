@@ -84,7 +84,7 @@ int main(int argc, char** argv) {
     try {
         asio::io_context context{1};
         const auto settings = redlock::Settings::from({{"nodes", argv[1]}});
-        redlock::asio::Redlock locks{context, settings.nodes, settings.options};
+        redlock::asio::Redlock locks{context, settings};
         asio::signal_set signals{context, SIGINT, SIGTERM};
         signals.async_wait([&](std::error_code, int) { context.stop(); });
         asio::co_spawn(context, listen(locks, static_cast<std::uint16_t>(std::stoi(argv[2]))),

@@ -3,8 +3,8 @@
 //
 // Start it on any number of machines. One instance is elected and runs the job every second: it runs COMMAND
 // or prints a line. The others wait. If that instance exits, another takes over at once; if it crashes,
-// another takes over after the ttl. The first Ctrl-C or SIGTERM lets the running job finish; another one,
-// more than a second later, exits at once.
+// another takes over after the ttl. The first Ctrl-C or SIGTERM lets the running job finish. A second
+// Ctrl-C, more than a second after the first, exits at once.
 
 #include <chrono>
 #include <cstdint>
@@ -65,7 +65,7 @@ void serve(redlock::Redlock& locks, std::string_view name, const Job& job, const
         }
         say(name, lock.owns_lock() ? "gives the lock back" : "has lost the lock");
     };
-    redlock::LeaderElection{locks, "example/report", lead, {.ttl = 2s, .stop_time = stop_time}}.run(stop);
+    redlock::LeaderElection{locks, "example/report", lead, {.ttl = 2s}}.run(stop);
 }
 
 }  // namespace
@@ -74,7 +74,7 @@ int main(int argc, char** argv) {
     if (argc != 3 && argc != 4) return std::cerr << "usage: cron URI,URI,... NAME [COMMAND]\n", 2;
     try {
         const std::string name = argv[2];
-        redlock::Redlock locks{redlock::Settings::from({{"nodes", argv[1]}, {"owner", name}})};
+        redlock::Redlock locks{redlock::Settings::from({{"nodes", argv[1]}})};
         serve(locks, name, job_of(name, argc == 4 ? argv[3] : ""), redlock::stop_on_signals());
         return 0;
     } catch (const std::exception& error) {

@@ -56,17 +56,11 @@ void say(std::string_view who, const std::string& what) {
     std::cout << "  " << who << std::string(7 - who.size(), ' ') << what << std::endl;
 }
 
-redlock::Redlock make_locks(const Scene& scene) {
-    redlock::Options options;
-    options.fence_ttl = 1min;  // an example's counters need not stay on the nodes for a day
-    return redlock::Redlock{scene.nodes, options};
-}
-
 /// Locks, and stops between the last check of the lock and the write. This is the worst moment, and no
 /// library can rule it out: a page fault, a garbage collection or the migration of a virtual machine may
 /// pause a process there.
 void be_slow(const Scene& scene) {
-    redlock::Redlock locks = make_locks(scene);
+    redlock::Redlock locks{scene.nodes};
     const auto store = scene.open_store();
     const auto lock = locks.lock(scene.resource, {.ttl = 1s, .wait = 2s}).value();
     const std::uint64_t token = lock.fencing_token();
@@ -81,7 +75,7 @@ void be_slow(const Scene& scene) {
 
 /// Waits for the other process's lock to expire, then locks, writes and unlocks.
 void be_quick(const Scene& scene) {
-    redlock::Redlock locks = make_locks(scene);
+    redlock::Redlock locks{scene.nodes};
     const auto store = scene.open_store();
     const auto lock = locks.lock(scene.resource, {.ttl = 2s, .wait = 5s}).value();
     say("quick", "holds the lock after slow's ttl, token " + std::to_string(lock.fencing_token()));

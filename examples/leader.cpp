@@ -25,12 +25,12 @@ void stand_by(const std::string& nodes, const std::string& address, const std::s
     redlock::Redlock locks{redlock::Settings::from({{"nodes", nodes}, {"owner", address}})};
     const auto lead = [&](const redlock::Lock& lock, const std::stop_token& end) {
         std::cout << address << " leads, fencing token " << lock.fencing_token() << std::endl;
-        while (!end.stop_requested() && lock.remaining() > 500ms)
-            example::pause(100ms, end);  // serve a request here, in at most 500 ms
+        while (!end.stop_requested() && lock.remaining() > 400ms)
+            example::pause(100ms, end);  // serve a request here, in at most 400 ms
         std::cout << address << " steps down" << std::endl;
     };
-    // A leader that is cut off has 500 ms to step down before its lock expires.
-    redlock::LeaderElection{locks, "example/leader", lead, {.ttl = 2s, .stop_time = 500ms}}.run(stop);
+    // A leader that is cut off has a fifth of the ttl to step down before its lock expires.
+    redlock::LeaderElection{locks, "example/leader", lead, {.ttl = 2s}}.run(stop);
 }
 
 void follow(const std::string& nodes, const std::stop_token& stop) {

@@ -25,8 +25,8 @@ int main(int argc, char** argv) try {
         std::cout << "locked both\n";
     }
 
-    // A Mutex works with the standard library's guards. It waits, and throws if no quorum answers.
-    redlock::Mutex mutex{locks, "example/order", {.ttl = 10s}};
+    // A Mutex works with the standard library's guards. It waits, renews, and throws in an outage.
+    redlock::Mutex mutex{locks, "example/order"};
     const std::scoped_lock guard{mutex};
 } catch (const std::exception& error) {
     std::cerr << error.what() << '\n';

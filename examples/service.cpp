@@ -106,7 +106,7 @@ int serve(const redlock::Settings& settings, const redlock::Endpoint& store) try
     redlock::Redlock locks{settings};
     const auto work = [&](const redlock::Lock& lock, const std::stop_token& end) { lead(store, lock, end); };
     // A standby takes over at once after SIGTERM, and within the ttl after a crash.
-    redlock::LeaderElection election{locks, "orders/42", work, {.ttl = 10s, .stop_time = batch_time}};
+    redlock::LeaderElection election{locks, "orders/42", work};
     election.run(redlock::stop_on_signals());
     return 0;
 } catch (const std::exception& error) {

@@ -77,10 +77,8 @@ void catch_up(Reader& reader, Redis& redis, const std::string& stream) {
 
 /// One thread plays all holders, so the order is the same in every run. The locks and their expiry are real.
 void play(const std::string& nodes, Redis& redis, const std::string& stream) {
-    redlock::Options options;
-    options.fence_ttl = 2s;  // only for an example, whose counters need not stay on the nodes for a day
-    redlock::Redlock slows_locks{nodes, options};
-    redlock::Redlock quicks_locks{nodes, options};
+    redlock::Redlock slows_locks{nodes};
+    redlock::Redlock quicks_locks{nodes};
     const std::string order = stream + "/order";
     const std::string invoice = stream + "/invoice";
     Reader reader;

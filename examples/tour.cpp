@@ -445,7 +445,7 @@ int parse_number(std::string_view option, std::string_view text) {
 Settings parse(int argc, char** argv) {
     Settings settings;
     settings.resource = "example/tour/" + std::to_string(std::random_device{}());
-    settings.options.fence_ttl = 10min;  // the counters of a tour need not be kept for a day
+    settings.options.observer = nullptr;  // the tour draws the failures itself
     settings.options.client_name = "redlock-tour";
     for (int i = 1; i < argc; i += 2) {
         const std::string_view option = argv[i];

@@ -32,9 +32,8 @@ bool serve(const std::string& directory, const std::stop_token& stop) {
     // [will end]
     if (freed) std::cout << "freed " << *freed << std::endl;
 
-    const auto lock = locks.lock(
-        "example/will",
-        {.ttl = 60s, .wait = redlock::forever, .renew = true, .renew_limit = redlock::forever, .stop = stop});
+    const auto lock =
+        locks.lock("example/will", {.ttl = 60s, .wait = redlock::forever, .renew = true, .stop = stop});
     if (stop.stop_requested()) return true;
     if (!lock) throw redlock::Error{lock.error()};
     std::cout << "holds the lock, fencing token " << lock->fencing_token() << std::endl;

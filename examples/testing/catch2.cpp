@@ -14,7 +14,7 @@ using namespace std::chrono_literals;
 
 TEST_CASE("billing leaves a locked order alone") {
     redlock::testing::Nodes nodes{3};
-    redlock::Redlock locks{nodes.uris(), {.node_timeout = 1s}};
+    redlock::Redlock locks{nodes.uris()};
     nodes.take("orders/42", 1min);
 
     CHECK_FALSE(bill(locks, "orders/42"));

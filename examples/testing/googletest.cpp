@@ -14,7 +14,7 @@ using namespace std::chrono_literals;
 
 TEST(Billing, SurvivesAHungNode) {
     redlock::testing::Nodes nodes{3};
-    redlock::Redlock locks{nodes.uris(), {.node_timeout = 1s}};  // generous, for a busy CI machine
+    redlock::Redlock locks{nodes.uris()};
     nodes[0].hang();
 
     EXPECT_TRUE(bill(locks, "orders/42"));
