@@ -186,7 +186,7 @@ class UserLog {
 
     void write(Level level, std::string_view text) {
         const std::string line = wording_.of(text);
-        if (function_ == nullptr) return log_to_stderr(level, line);
+        if (function_ == nullptr) return standard_error_(level, line);
         const std::lock_guard lock{mutex_};
         if (!is_closed_) function_(context_, level == Level::error ? LOG_ERR : LOG_WARNING, line.c_str());
     }
@@ -201,6 +201,7 @@ class UserLog {
    private:
     const redlock_log_fn function_;
     void* const context_;
+    const StandardError standard_error_{};
     const Wording& wording_ = words_of_c();  ///< made now, so that no fork finds our thread making it
     const ForkMark fork_mark_{};
     std::recursive_mutex mutex_;  ///< the function may close its client
@@ -365,8 +366,7 @@ REDLOCK_C_API int redlock_acquire(redlock_client* client, const char* name, int6
         }
         redlock::LockOptions how{.ttl = c::milliseconds{ttl_ms},
                                  .wait = c::milliseconds{wait_ms},
-                                 .renew = (flags & REDLOCK_RENEW) != 0,
-                                 .renew_limit = redlock::endless};
+                                 .renew = (flags & REDLOCK_RENEW) != 0};
         if ((flags & REDLOCK_IGNORE_CANCEL) == 0) {
             if (client->shutdown.is_requested())
                 return redlock::Failure{errc::cancelled, "the client is shutting down"};

@@ -45,6 +45,7 @@
 #endif
 
 #include <fcntl.h>
+#include <unistd.h>
 
 #include <atomic>
 #include <chrono>
@@ -91,7 +92,7 @@ class Pump : public std::enable_shared_from_this<Pump> {
     Pump(const net::any_io_executor& executor, std::shared_ptr<redlock::Redlock> locks)
         : strand_{executor},
           locks_{std::move(locks)},
-          descriptor_{strand_, ::fcntl(locks_->native_handle(), F_DUPFD_CLOEXEC, 0)} {
+          descriptor_{strand_, ::fcntl(locks_->native_handle(), F_DUPFD_CLOEXEC, STDERR_FILENO + 1)} {
         locks_->end_polling();  // until the first call
     }
 
@@ -321,6 +322,13 @@ class BasicRedlock {
         requires std::convertible_to<Context&, net::execution_context&>
     explicit BasicRedlock(Context& context, const Endpoints& nodes, const Options& options = {})
         : BasicRedlock{Executor{context.get_executor()}, nodes, options} {}
+
+    /// Creates a client from the Settings of <redlock/production.hpp>, on an executor or a context.
+    template <class Place, class AnySettings>
+        requires redlock::detail::is_settings<AnySettings> &&
+                 std::constructible_from<BasicRedlock, Place, const Endpoints&, const Options&>
+    explicit BasicRedlock(Place&& place, const AnySettings& settings)
+        : BasicRedlock{std::forward<Place>(place), settings.nodes, settings.options} {}
 
     /// Converts the executor type, for use_awaitable.as_default_on(Redlock{...}).
     template <class Other>

@@ -53,7 +53,7 @@ enum {
     REDLOCK_UNKNOWN = 6,          /**< no answer: the call may or may not have taken effect */
     REDLOCK_INVALID_ARGUMENT = 7, /**< this call can never succeed */
     REDLOCK_SYSTEM = 100,         /**< no memory, thread or descriptor; an unreadable file; other hiredis */
-    REDLOCK_LOGIN_REFUSED = 101   /**< the user or the password is wrong or missing */
+    REDLOCK_LOGIN_REFUSED = 101 /**< the user, the password or the database is wrong, or a right is missing */
 };
 
 /** Each call overwrites this; pass NULL if the code is enough. The message is one line of UTF-8 without
@@ -119,6 +119,7 @@ void redlock_close(redlock_client* client);
  * The call keeps trying for `wait_ms`, whether the lock is held or the servers fail. The wait is from 0 to
  * ten years, or REDLOCK_FOREVER. With 0 it tries once, which may take about two seconds if a server hangs.
  * Until the servers have accepted this client's login once, REDLOCK_LOGIN_REFUSED ends the wait at once.
+ * A missing right always does.
  *
  * After a failure, *lock is NULL. */
 int redlock_acquire(redlock_client* client, const char* name, int64_t ttl_ms, int64_t wait_ms, uint32_t flags,

@@ -245,8 +245,8 @@ class Mutex {
         : locks_(locks), name_{std::move(name)}, ttl_{ttl} {}
 
     /// Waits without a limit, also through an outage. Throws Error for a bad setting, name or ttl, for a
-    /// login that has never worked, for REDLOCK_SYSTEM, and if this thread holds the mutex. Without
-    /// exceptions, it prints that and aborts.
+    /// login or a database that has never worked, for a missing right, for REDLOCK_SYSTEM, and if this thread
+    /// holds the mutex. Without exceptions, it prints that and aborts.
     ///
     /// After Client::shutdown() it waits for one more ttl in all, so that work can finish. From then on it
     /// tries once, and throws Error with REDLOCK_CANCELLED if that fails. Without exceptions, it waits on.

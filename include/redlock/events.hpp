@@ -156,12 +156,10 @@ struct WillEvent : Event {
     std::string detail;  ///< why the file is missing
 };
 
-/// A quorum has answered too late for a call, so calls without a `wait` now wait longer. This ends once no
-/// call has needed the extra time for an hour. The *patience* is how long a call waits for a quorum; set
-/// Options::quorum_timeout to keep it constant.
+/// Never sent, because the patience is constant. An observer may still override on_patience_grown().
 struct PatienceGrownEvent : Event {
-    std::chrono::milliseconds answered_after{0};  ///< how long that quorum took
-    std::chrono::milliseconds patience{0};        ///< the new patience, before the cap of ttl / 10
+    std::chrono::milliseconds answered_after{0};
+    std::chrono::milliseconds patience{0};
 };
 
 /// An event about one node.

@@ -55,8 +55,8 @@ class BasicRecursiveMutex;
 ///   waits for a name that it holds through another Mutex, or unlocks without holding the lock.
 /// - The Redlock must outlive it and must not be moved.
 /// - Two Mutexes for one resource compete with each other, so a std::scoped_lock over both never returns.
-/// - The lease expires with its ttl even if you have not unlocked. If the work may take longer, set
-///   `.renew = true` and test held().owns_lock() before each piece of work.
+/// - It renews its lease until you unlock or `renew_limit` is reached, whatever LockOptions::renew says. An
+///   outage can still end the lease, so test held().owns_lock() before each piece of work.
 /// - In a forked child, locking throws and unlock() does nothing, because the parent still holds the lock.
 template <class Transport, class Clock>
 class BasicMutex {

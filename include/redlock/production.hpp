@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The recommended options, and settings from the environment or from your configuration. No other header
-// includes this one.
+// Settings from the environment or from your configuration. No other header includes this one.
 //
 //     redlock::Redlock locks{redlock::Settings::from_environment()};
 //     redlock::Redlock locks{redlock::Settings::from({{"host", host}, {"password", password}})};
@@ -62,17 +61,8 @@ class SettingEntries {
 
 }  // namespace detail
 
-/// Returns the options that we recommend for production. You may change any field.
-/// - `quorum_timeout` and `close_timeout` are 1 s, so that calls ride out a lost packet or a slow disk.
-/// - `fence_ttl` is ten minutes, so that unused names do not fill the nodes.
-/// - `owner` is "host:pid". In a forked child, call this function again.
-/// - The `observer` writes warnings and errors to standard error, with their level. It writes the first
-///   failed call at once, and then sums up those with the same cause every ten seconds.
-/// - `watch_idle` is on, so that an idle client with a quarantine notices a restart.
-///
-/// It sets no quarantine, so the nodes must be durable. docs/operate/nodes.md has the steps that keep their
-/// data.
-[[nodiscard]] Options production_options();
+/// The same as `Options{}`.
+[[nodiscard]] inline Options production_options() { return {}; }
 
 /// The nodes and the options of a Redlock: pass it to the constructor. You may change any field first.
 struct Settings {
@@ -90,7 +80,7 @@ struct Settings {
     /// string.
     using Entries = detail::SettingEntries;
 
-    /// Starts from production_options(), and reads the variables that the redlock command reads:
+    /// Starts from the default options, and reads the variables that the redlock command reads:
     /// - REDLOCK_NODES, or the file that REDLOCK_NODES_FILE names, or /etc/redlock/nodes;
     /// - REDLOCK_USER, and REDLOCK_PASSWORD or REDLOCK_PASSWORD_FILE;
     /// - REDLOCK_SENTINEL_USER, and REDLOCK_SENTINEL_PASSWORD or REDLOCK_SENTINEL_PASSWORD_FILE;
@@ -123,7 +113,8 @@ struct Settings {
     /// thread of each Redlock with these options, even after that is destroyed.
     ///
     /// Also throws std::invalid_argument for an unknown or repeated name, an empty address, `host`, `port` or
-    /// `db` beside `nodes`, a user without a password, and a quarantine of 1000 or more without a unit.
+    /// `db` beside `nodes`, a user without a password, and a `host` without a `db` if the environment's nodes
+    /// name another database of that server.
     template <class = detail::Lazy>
     [[nodiscard]] static Settings from(const Entries& entries, const MakeTls& make_tls = {},
                                        const Log& log = {});

@@ -11,7 +11,7 @@
 //
 //     if (auto lock = locks.try_lock("reports/daily", 5s)) std::cout << "ours for almost 5 s\n";
 //
-// lock() can wait for another holder, and renew the lock in the background (by default for up to an hour).
+// lock() can wait for another holder, and renew the lock in the background until it is released.
 //
 //     auto lock = locks.lock("orders/42", {.ttl = 10s, .wait = 2s, .renew = true});
 //
@@ -30,7 +30,7 @@
 // docs/reference/api.md lists all calls. This header includes interface.hpp (Redlock), lock.hpp (Lock),
 // options.hpp, resources.hpp (readers and permits) and result.hpp (errors); read those for details. A file
 // that only uses a `Redlock&` compiles faster with interface.hpp alone. Include these headers for more:
-// - production.hpp: the recommended options, and settings from the environment or your configuration.
+// - production.hpp: settings from the environment or your configuration.
 // - signals.hpp: a stop token that SIGTERM and SIGINT fire.
 // - mutex.hpp, leader.hpp: mutexes for std::unique_lock and std::shared_lock, and leader election.
 // - async.hpp, asio.hpp, boost_asio.hpp: calls for coroutines and for Asio.

@@ -87,6 +87,7 @@ int parse_and_do(int argc, char** argv) {
     const std::vector<std::string> words{argv, argv + argc};
     try {
         app.parse(marked(argc, argv));
+        settings.is_report = !app.got_subcommand("run") && !app.got_subcommand("wills");
         const int status = chosen();
         const bool is_cut =
             // the lock is broken even if the output fails

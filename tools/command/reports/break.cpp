@@ -160,7 +160,7 @@ std::string log_line(const std::string& name, const Inspection& seen) {
     const passwd* account = ::getpwuid(::getuid());
     std::string user = account != nullptr ? account->pw_name : joined({"uid ", ::getuid()});
     if (const char* caller = std::getenv("SUDO_USER")) user += joined({" (sudo by ", caller, ")"});
-    return joined({"redlock break: ", printable(user), " at ", detail::settings::owner_of_this_process(),
+    return joined({"redlock break: ", printable(user), " at ", detail::owner_for(detail::this_process()),
                    " took ", quoted_name(name), " from ", losers_of(seen)});
 }
 
@@ -273,7 +273,7 @@ int break_lock(const Settings& settings, const std::string& name, bool is_confir
             return leave_alone("the lock has changed hands, and is now " + summary_of(now));
         }
     }
-    const auto pause = milliseconds_of(std::min(settings.node_timeout_s, 2.0));
+    const auto pause = milliseconds_of(std::clamp(settings.node_timeout_s, 0.5, 2.0));
     return report(sweep(nodes, deletion_of(name, seen, digests, nodes.options(), is_forced), pause),
                   nodes.quorum(), name, seen);
 }

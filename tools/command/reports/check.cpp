@@ -16,7 +16,6 @@
 
 #include <redlock/detail/base/format.hpp>
 #include <redlock/detail/protocol/quorum.hpp>
-#include <redlock/production.hpp>
 #include <redlock/redlock.hpp>
 #include <redlock/shards.hpp>
 
@@ -118,33 +117,14 @@ std::string verdict_json(const Verdict& verdict) {
                                                 {"accepted", json::texts(accepted)}}));
 }
 
-/// Unless a variable sets it, our fence_ttl is a day, but that of programs is shorter. So they need a better
-/// clock than we do.
-void examine_clock_for_programs(redlock::CheckReport& report) {
-    const std::chrono::milliseconds fence_ttl = redlock::production_options().fence_ttl;
-    const auto is_quorum_off = [&](int sign) {
-        const auto is_off = [&](const redlock::CheckReport::Node& node) {
-            return node.clock_offset && sign * *node.clock_offset > fence_ttl / 2;
-        };
-        return std::cmp_greater_equal(std::ranges::count_if(report.nodes, is_off),
-                                      redlock::detail::quorum_of(report.nodes.size()));
-    };
-    if (!is_quorum_off(1) && !is_quorum_off(-1)) return;
-    report.findings.insert(
-        std::ranges::find_if(report.findings, is_about_node),
-        {Severity::note, Finding::Code::clock_offset, std::nullopt, "",
-         "the wall clock of this machine is too far off for programs with the recommended options",
-         "they keep fencing counters for ten minutes, so their fencing tokens can go backwards if their "
-         "clocks "
-         "are more than five minutes off",
-         "synchronise the clocks of this machine and Redis (NTP), or raise REDLOCK_FENCE_TTL"});
+/// Only a wrong clock of this machine is an error with this code.
+bool bars_this_machine(const Finding& finding) {
+    return finding.code == Finding::Code::clock_offset && finding.severity == Severity::error;
 }
 
-Verdict verdict_on(redlock::Redlock& locks, const Settings& settings, const std::string& name,
-                   const Codes& codes) {
+Verdict verdict_on(redlock::Redlock& locks, const std::string& name, const Codes& codes) {
     Verdict verdict{locks.check(name).value()};
     auto& [report, voters, quorum, status, summary, accepted] = verdict;
-    if (!settings.sources["fence_ttl"].is_set()) examine_clock_for_programs(report);
     for (Finding& finding : report.findings) {
         for (std::string* text : {&finding.what, &finding.why, &finding.remedy}) *text = in_our_words(*text);
     }
@@ -153,6 +133,7 @@ Verdict verdict_on(redlock::Redlock& locks, const Settings& settings, const std:
     quorum = redlock::detail::quorum_of(report.nodes.size());
     status = report.is_fit() && voters == report.nodes.size() ? ok : warning;
     if (voters < quorum || std::ranges::any_of(report.findings, endangers_exclusion)) status = critical;
+    if (std::ranges::any_of(report.findings, bars_this_machine)) status = critical;
     const bool has_other_list =
         std::ranges::count(report.findings, Finding::Code::other_list, &Finding::code) > 0;
     summary = joined({has_other_list ? "another list of nodes is in use; " : "", voters, " of ",
@@ -183,7 +164,7 @@ int print(Verdict verdict, bool is_json) {
 
 int check(const Settings& settings, const std::string& name, const Codes& accepted, bool is_json) {
     auto locks = connect(settings);
-    return print(verdict_on(locks, settings, name, accepted), is_json);
+    return print(verdict_on(locks, name, accepted), is_json);
 }
 
 int check_shards(const Settings& settings, std::size_t count, const Codes& accepted, bool is_json) {
@@ -194,7 +175,7 @@ int check_shards(const Settings& settings, std::size_t count, const Codes& accep
     for (std::size_t i = 0; i < count; ++i) {  // one at a time, because each takes a dozen descriptors
         const redlock::Shard shard = redlock::detail::shard_on_tag(clusters, i);
         redlock::Redlock locks{shard.nodes, options};
-        Verdict verdict = verdict_on(locks, settings, {}, accepted);
+        Verdict verdict = verdict_on(locks, {}, accepted);
         verdict.summary.insert(0, shard.name + ": ");
         if (verdict.status == ok) ++good;
         if (!worst || std::pair{verdict.status, worst->voters} > std::pair{worst->status, verdict.voters})

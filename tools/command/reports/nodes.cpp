@@ -25,7 +25,7 @@ using detail::Ballots;
 detail::RoundPtr round_of(Engine& engine, detail::Command command) {
     const auto now = engine.now();
     return engine.context().make_round(
-        std::move(command), {detail::round_kinds::ask_all, now, now + engine.options().node_timeout});
+        std::move(command), {detail::round_kinds::ask_all, now, now + engine.deadlines().limit({})});
 }
 
 /// Fails the node's part of all rounds that it has not answered.

@@ -35,6 +35,7 @@ constexpr auto synonyms =
                                                                   {"pwd", "password"},
                                                                   {"username", "user"},
                                                                   {"certificate", "cert"},
+                                                                  {"database", "db"},
                                                                   {"fencing", "fence"}});
 
 /// Kubernetes sets REDLOCK_PORT and REDLOCK_NODES_SERVICE_HOST for services with such names.
@@ -116,6 +117,14 @@ std::optional<std::string> variable_meant_by(std::string_view name) {
     return distance(closest) == not_close ? std::nullopt : std::optional{variable_of(closest)};
 }
 
+/// Returns true for a name such as REDLOCK_DB. That part of the address has a setting, but no variable.
+bool names_part_of_uri(std::string_view name) {
+    NameParts parts = parts_of(name);
+    std::erase(parts, "redis");
+    constexpr auto settings = std::to_array<std::string_view>({"db", "host", "tls"});
+    return parts.size() == 2 && parts.front() == "redlock" && std::ranges::contains(settings, parts.back());
+}
+
 }  // namespace
 
 std::vector<redlock::Finding> misspelt_variables() {
@@ -127,12 +136,19 @@ std::vector<redlock::Finding> misspelt_variables() {
     }
     std::vector<redlock::Finding> notes;
     for (const std::string_view name : names) {
-        const auto meant = variable_meant_by(name);
-        if (!meant || *meant == name) continue;
-        notes.push_back({redlock::Severity::note, redlock::Finding::Code::unknown_variable, std::nullopt, "",
-                         redlock::detail::joined({"'", name, "' is set, but redlock reads ", *meant}),
-                         "the command and the library ignore a variable that they do not know",
-                         "rename it to " + *meant + ", unless another program reads it"});
+        const auto note = [&](const std::string& instead, const std::string& remedy) {
+            notes.push_back({redlock::Severity::note, redlock::Finding::Code::unknown_variable, std::nullopt,
+                             "",
+                             redlock::detail::joined({"'", name, "' is set, but redlock reads ", instead}),
+                             "the command and the library ignore a variable that they do not know",
+                             remedy + ", unless another program reads it"});
+        };
+        if (names_part_of_uri(name)) {
+            note("the host, the database and TLS from the URIs",
+                 "use a URI such as redis://HOST/DB or rediss://HOST in all clients, and unset it");
+        } else if (const auto meant = variable_meant_by(name); meant && *meant != name) {
+            note(*meant, "rename it to " + *meant);
+        }
     }
     return notes;
 }

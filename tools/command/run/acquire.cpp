@@ -15,6 +15,7 @@
 #include <vector>
 
 #include <redlock/detail/base/system_errors.hpp>
+#include <redlock/detail/lock/failures.hpp>
 #include <redlock/detail/protocol/lock_spec.hpp>
 
 #include "reports/holder.hpp"
@@ -25,6 +26,7 @@ namespace {
 
 using namespace std::chrono_literals;
 using redlock::errc;
+using redlock::detail::lacks_right;
 using LockResult = redlock::Result<redlock::Lock>;
 
 std::size_t count_nodes(const redlock::Failure& failure, redlock::Vote vote, std::string_view detail) {
@@ -32,16 +34,6 @@ std::size_t count_nodes(const redlock::Failure& failure, redlock::Vote vote, std
         return node.vote == vote && node.detail.contains(detail);
     };
     return static_cast<std::size_t>(std::ranges::count_if(failure.nodes(), matches));
-}
-
-/// Returns true if so many nodes deny our user a right that the rest cannot form a quorum.
-bool lacks_right(const redlock::Failure& failure) {
-    // Inside a script, Redis 7.0 and 7.2 each word NOPERM differently.
-    std::size_t count = 0;
-    for (const char* text : {"NOPERM", "The user executing the script", "ACL failure"}) {
-        count += count_nodes(failure, redlock::Vote::refused, text);
-    }
-    return count > 0 && 2 * count >= failure.nodes().size();
 }
 
 redlock::Resources resources_of(const RunSettings& how) {
@@ -122,7 +114,6 @@ LockResult lock(redlock::Redlock& locks, const RunSettings& how, const std::stop
     const redlock::LockOptions options{.ttl = how.ttl,
                                        .wait = how.wait,
                                        .renew = true,
-                                       .renew_limit = redlock::forever,
                                        .stop = stop,
                                        .at_least = std::min(how.hold, how.ttl)};
     if (how.wait == 0ms) return lock_or_see_holder(locks, how, options);

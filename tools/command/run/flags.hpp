@@ -36,7 +36,7 @@ The exit status is that of the command, or:
 To run a nightly job on one of several machines, put this in each crontab:
   PATH=/usr/local/bin:/usr/bin:/bin
   REDLOCK_NODES_FILE=/etc/redlock/nodes
-  0 3 * * * redlock run -n -E 0 --hold 30s --stop-time 5s --max-time 6h backup -- ./backup.sh
+  0 3 * * * redlock run -n -E 0 --hold 30s --max-time 6h backup -- ./backup.sh
 
 See redlock --help for the nodes, and man redlock for the rest.)";
 
@@ -85,7 +85,7 @@ inline void check_permits(const RunSettings& how) {
 
 inline void add_run(CLI::App& app, Settings& settings, RunSettings& how, std::function<int()>& chosen) {
     CLI::App* run = app.add_subcommand("run", "run a command while a lock is held");
-    const auto add_time = [run](const char* flag, std::chrono::milliseconds& time, const char* help) {
+    const auto add_time = [run](const char* flag, auto& time, const char* help) {
         run->add_option_function<double>(
                flag, [&time, flag](double seconds) { time = milliseconds_of(seconds, flag); }, help)
             ->transform(time_in_seconds)
@@ -120,7 +120,7 @@ inline void add_run(CLI::App& app, Settings& settings, RunSettings& how, std::fu
     add_time("--hold", how.hold, "keep the lock at least this long, even if the command ends sooner");
     add_time("--ttl", how.ttl, "how soon others get the lock if this machine dies (30s)");
     add_time("--stop-time", how.stop_time,
-             "if renewals fail, send SIGTERM this long before the lock expires (0)");
+             "if renewals fail, send SIGTERM this long before the lock expires (6s, at most --ttl / 3)");
     add_time("--max-time", how.max_time, "end the job if it runs longer than this (no limit)");
     add_time("--kill-after", how.kill_after, "the time from SIGTERM to SIGKILL if redlock ends the job (5s)");
     run->add_option("--metrics-file", how.metrics_file, "record the run in this textfile for node_exporter")

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <exception>
 #include <future>
-#include <memory>
 #include <stdexcept>
 #include <string_view>
 #include <utility>
@@ -12,11 +11,11 @@
 
 #include <redlock/detail/base/format.hpp>
 #include <redlock/detail/protocol/quorum.hpp>
-#include <redlock/observer.hpp>
 #include <redlock/redlock.hpp>
 
 #include "run/acquire.hpp"
 #include "run/front.hpp"
+#include "run/stop_times.hpp"
 #include "run/supervisor.hpp"
 #include "run/terminal.hpp"
 #include "run/textfile.hpp"
@@ -30,9 +29,9 @@ using Outcome = RunRecord::Outcome;
 /// Lock::expiring() would refuse it too, but only after the wait for the lock.
 void check_stop_time(const RunSettings& how, const redlock::Options& options) {
     const std::chrono::milliseconds longest = redlock::detail::longest_margin(how.ttl, options);
-    if (how.stop_time <= longest) return;
+    if (!how.stop_time || *how.stop_time <= longest) return;
     throw std::invalid_argument{redlock::detail::joined(
-        {"--stop-time is ", how.stop_time.count(), " ms, but this --ttl and --node-timeout allow at most ",
+        {"--stop-time is ", how.stop_time->count(), " ms, but this --ttl and --node-timeout allow at most ",
          longest.count(), " ms; raise --ttl"})};
 }
 
@@ -46,19 +45,11 @@ void warn_of_slips(const RunSettings& how, const redlock::Options& options) {
     if (!how.metrics_file.empty() && !how.metrics_file.ends_with(".prom")) {
         say("--metrics-file: node_exporter reads only files whose names end in .prom");
     }
-    const auto quarantine = options.restart_quarantine.value_or(0ms);
-    if (quarantine > 0ms && quarantine < std::max(how.ttl, how.hold)) {
-        say("--quarantine is shorter than --ttl or --hold, so a restarted node may grant a held lock");
-    }
-    if (how.stop_time > 0ms && how.stop_time < how.kill_after) {
+    if (const StopTimes times = stop_times_of(how, options);
+        times.stop_time > 0ms && times.stop_time < times.kill_after_loss) {
         say("--stop-time is shorter than --kill-after, so a job that is slow to stop may outlast the lock");
     }
 }
-
-/// Other warnings need --verbose. This one concerns the job's fencing token, so cron should mail it.
-struct ClockWarner final : redlock::Observer {
-    void on_clock_offset(const redlock::ClockOffsetEvent& event) override { say(event.detail); }
-};
 
 /// A failure here does not change the exit status.
 void write_metrics(const RunSettings& how, const RunRecord& record, Notices& notices) try {
@@ -135,7 +126,7 @@ Exit lock_and_run(redlock::Redlock& locks, const RunSettings& how, bool is_verbo
     record.outcome = Outcome::running;
     Supervisor supervisor = [&] {
         try {
-            return Supervisor{lock, how, front, notices};
+            return Supervisor{lock, how, stop_times_of(how, locks.options()), front, notices};
         } catch (const std::exception&) {
             release_without_hold(locks, lock, how, notices);
             throw;
@@ -166,10 +157,7 @@ int run(const Settings& settings, const RunSettings& how) {
     try {
         // These may wait for a pipe, so they come before any signal is blocked.
         const redlock::Endpoints nodes = nodes_of(settings);
-        redlock::Options options = options_of(settings, nodes);
-        if (settings.verbosity == 0)
-            options.observer =
-                redlock::combine_observers({options.observer, std::make_shared<ClockWarner>()});
+        const redlock::Options options = options_of(settings, nodes);
         check_stop_time(how, options);
         const bool is_verbose = settings.is_verbose();
         const SavedTerminal terminal;

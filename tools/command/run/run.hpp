@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -17,8 +18,8 @@ struct RunSettings {
     std::chrono::milliseconds ttl{30'000};
     std::chrono::milliseconds wait = redlock::forever;
     std::chrono::milliseconds hold{0};
-    std::chrono::milliseconds stop_time{0};
-    std::chrono::milliseconds kill_after{5'000};
+    std::optional<std::chrono::milliseconds> stop_time{};  ///< see stop_times_of(), like the next
+    std::optional<std::chrono::milliseconds> kill_after{};
     std::chrono::milliseconds max_time{0};  ///< 0: no limit
     bool is_shared = false;
     std::size_t permits = 0;  ///< 0: an ordinary lock

@@ -58,10 +58,11 @@ std::string cannot_end(const std::string& why) {
 
 }  // namespace
 
-Supervisor::Supervisor(const redlock::Lock& lock, const RunSettings& how, const Front& front,
-                       Notices& notices)
+Supervisor::Supervisor(const redlock::Lock& lock, const RunSettings& how, const StopTimes& times,
+                       const Front& front, Notices& notices)
     : lock_{lock},
       how_{how},
+      times_{times},
       front_{front},
       notices_{notices},
       job_{how.job, variables_for(lock), front.signals, how.is_single_child} {}
@@ -117,10 +118,20 @@ void Supervisor::await_cleanup(int signal) {
     // make answers SIGTERM with an exit status. After SIGINT or SIGHUP, that may be an ordinary end.
     const bool is_requested = end_request_ == SIGTERM || (end_request_ != 0 && may_ask_to_end(signal));
     if (is_requested && !how_.is_single_child) return await_requested_end();
+    if (!how_.is_single_child) return await_orphans(signal);
     if (!is_requested && !asks_to_end(signal)) return;
-    // Perhaps only the command got the signal, so the others may never exit.
-    if (const auto busy = await_handlers(is_requested ? end_request_ : signal, how_.kill_after)) {
+    // Only the command got the signal, so the others may never exit.
+    if (const auto busy = await_handlers(is_requested ? end_request_ : signal, times_.kill_after)) {
         notices_.add(busy->label() + " outlives the command, and continues without the lock");
+    }
+}
+
+/// If a signal has killed only the shell, the program that it started still does the work.
+void Supervisor::await_orphans(int signal) {
+    if (signal == 0) return;
+    while (const auto busy = await_handlers(signal, 1s)) {
+        if (asks_to_end(end_request_)) return await_requested_end();
+        notices_.add(busy->label() + " outlives the command, and keeps the lock");
     }
 }
 
@@ -133,11 +144,10 @@ void Supervisor::await_requested_end() {
         const auto busy = await_handlers(signal, 100ms);
         if (!busy) return;
         const int request = std::exchange(end_request_, 0);
-        if (has_warned && request != 0 && request != SIGHUP) {  // a closed terminal is not a request to kill
+        if (has_warned && (request == SIGINT || request == SIGQUIT)) {  // supervisors repeat the others
             if (const auto why = kill_job()) notices_.add(cannot_end(*why) + ", and keeps the lock");
         } else if (Clock::now() >= warn_at && !std::exchange(has_warned, true)) {
-            notices_.add(busy->label() +
-                         " outlives the command, and keeps the lock; a second signal kills the job");
+            notices_.add(busy->label() + " outlives the command, and keeps the lock; SIGINT kills the job");
         }
     }
 }
@@ -179,8 +189,11 @@ void Supervisor::end_job(const std::string& reason) {
     const auto forbidden = job_.signal_all(SIGTERM);
     job_.signal_all(SIGCONT);
     notices_.add(reason + (forbidden ? still_runs(no_permission(*forbidden)) : "ending the command"));
-    const auto deadline = Clock::now() + how_.kill_after;
-    while (has_children() && !front_.is_dead() && Clock::now() < deadline) step(deadline);
+    for (auto deadline = Clock::now() + times_.kill_after; has_children() && !front_.is_dead();
+         step(deadline)) {
+        if (expiring_.stop_requested()) deadline = std::min(deadline, Clock::now() + times_.kill_after_loss);
+        if (Clock::now() >= deadline) break;
+    }
 
     const auto why = kill_job();
     if (why && !forbidden) notices_.add(still_runs(*why));

@@ -12,13 +12,15 @@
 #include "run/job.hpp"
 #include "run/notices.hpp"
 #include "run/run.hpp"
+#include "run/stop_times.hpp"
 
 namespace command {
 
 class Supervisor {
    public:
     /// Starts the job.
-    Supervisor(const redlock::Lock& lock, const RunSettings& how, const Front& front, Notices& notices);
+    Supervisor(const redlock::Lock& lock, const RunSettings& how, const StopTimes& times, const Front& front,
+               Notices& notices);
 
     /// Waits for the job. Returns how the command ended, unless we cut it short.
     [[nodiscard]] Exit wait();
@@ -34,6 +36,7 @@ class Supervisor {
 
     void await_command();
     void await_cleanup(int signal);
+    void await_orphans(int signal);
     void await_requested_end();
     /// Waits for the processes that react to the signal. Returns one that still runs after that time.
     [[nodiscard]] std::optional<Process> await_handlers(int signal, std::chrono::milliseconds time);
@@ -48,10 +51,11 @@ class Supervisor {
 
     const redlock::Lock& lock_;
     const RunSettings& how_;
+    const StopTimes times_;
     const Front& front_;
     Notices& notices_;
     const std::stop_callback<void (*)()> on_lost_{lock_.lost(), Signals::wake};
-    const std::stop_token expiring_{lock_.expiring(how_.stop_time)};
+    const std::stop_token expiring_{lock_.expiring(times_.stop_time)};
     const std::stop_callback<void (*)()> on_expiring_{expiring_, Signals::wake};
     Job job_;
     const Clock::time_point limit_ = how_.max_time.count() == 0 ? never : Clock::now() + how_.max_time;

@@ -20,7 +20,7 @@ inline const CLI::Validator time_in_seconds{
         const auto seconds = seconds_in(text);
         if (!seconds) {
             return redlock::detail::printable(redlock::detail::in_quotes(text)) +
-                   redlock::detail::settings::not_a_time;
+                   redlock::detail::settings::why_no_time(text);
         }
         text = std::format("{:.15}", *seconds);
         return {};
@@ -70,17 +70,17 @@ inline void add_sources(CLI::App& app, redlock::detail::settings::Sources& sourc
     add("sentinel_password_file", "FILE", "their password; or set REDLOCK_SENTINEL_PASSWORD");
     app.add_option_function<std::string>(
            "--quarantine",
-           [&sources](const std::string& seconds) {  // a negative time means none
-               sources.given["quarantine"] = seconds_in(seconds) < 0 ? "" : seconds;
+           [&sources](const std::string& time) {  // a negative time means none
+               sources.given["quarantine"] = seconds_in(time) < 0 ? "" : time;
            },
            "how long a restarted node does not vote; needed for sentinels and clusters")
-        ->transform(time_in_seconds)
+        ->check(time_in_seconds)
         ->type_name("TIME");
     add("ca", "FILE", "the CAs that sign the nodes' certificates, for rediss://");
     add("cert", "FILE", "our certificate");
     add("key", "FILE", "its key");
     add("server_name", "NAME", "the name in the nodes' certificates");
-    add("fence_ttl", "TIME", "how long the nodes keep an unused fencing counter (1d)")
+    add("fence_ttl", "TIME", "how long the nodes keep an unused fencing counter (10m)")
         ->transform(time_in_seconds);
     add("fence_suffix", "WORD", "ends the key of a fencing counter (redlock-fence)");
     add("queue_suffix", "WORD", "ends the key of a queue of waiters (redlock-queue)");
@@ -93,7 +93,8 @@ inline void add_sources(CLI::App& app, redlock::detail::settings::Sources& sourc
 
 inline void add_settings(CLI::App& app, Settings& all) {
     add_sources(app, all.sources);
-    app.add_option("--node-timeout", all.node_timeout_s, "how long a node may take to answer (500ms)")
+    app.add_option("--node-timeout", all.node_timeout_s,
+                   "the least time that a node gets to answer (50ms); a quorum gets 1s")
         ->transform(time_in_seconds)
         ->type_name("TIME");
     app.add_option("--connect-timeout", all.connect_timeout_s,

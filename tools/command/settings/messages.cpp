@@ -41,9 +41,6 @@ redlock::detail::Wording our_wording() {
         {"Options::tls", "--ca if its CA is private"},
         {"raise connect_timeout and node_timeout", "raise --connect-timeout and --node-timeout"},
         {"answer within node_timeout", "answer within --node-timeout"},
-        {"ms; node_timeout is", "ms; --node-timeout is"},
-        {"comes after node_timeout", "comes after --node-timeout"},
-        {"come after node_timeout", "come after --node-timeout"},
         {"the key that check() tries", "the key that redlock check tries"},
         {"check(name), with the name of a resource", "redlock check NAME, with the name of a lock"},
     };

@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include <redlock/detail/api/combined_observer.hpp>
+#include <redlock/detail/api/summing_log.hpp>
 #include <redlock/detail/settings/environment.hpp>
 #include <redlock/endpoint.hpp>
 #include <redlock/observer.hpp>
@@ -29,15 +30,13 @@ std::shared_ptr<const redlock::Tls> make_tls([[maybe_unused]] const redlock::Tls
 #endif
 }
 
-/// Writes errors to standard error, and more with --verbose.
+/// Writes what a program's default log writes, and more with --verbose.
 class Log final : public redlock::detail::CombinedObserver {
    public:
-    Log(int verbosity, const library::LoginHint::Texts& login_hint)
-        : CombinedObserver{{log_from(verbosity == 0   ? Level::error
-                                     : verbosity == 1 ? Level::info
-                                                      : Level::debug),
-                            std::make_shared<library::LoginHint>(login_hint, say)}},
-          steps_{log_from(verbosity == 0 ? Level::error : Level::debug)} {}
+    Log(const Settings& settings, const library::LoginHint::Texts& login_hint)
+        : CombinedObserver{{log_for(settings), std::make_shared<library::LoginHint>(login_hint, say)}},
+          is_verbose_{settings.verbosity > 0},
+          steps_{redlock::log_to(write, is_verbose_ ? Level::debug : Level::warning)} {}
 
     void on_acquired(const redlock::AcquiredEvent& event) override {
         if (event.way == redlock::AcquiredEvent::Way::granted) return steps_->on_acquired(event);
@@ -52,16 +51,24 @@ class Log final : public redlock::detail::CombinedObserver {
     /// run() itself says why it got no lock.
     void on_not_acquired(const redlock::NotAcquiredEvent& /*event*/) override {}
 
-    /// run() itself warns of a short quarantine, before it locks.
-    void on_misuse(const redlock::MisuseEvent& /*event*/) override {}
+    /// It describes a server's settings, so cron would mail it after every healthy run.
+    void on_node_unsafe(const redlock::UnsafeNodeEvent& event) override {
+        if (is_verbose_) CombinedObserver::on_node_unsafe(event);
+    }
 
    private:
     using Level = redlock::Level;
 
-    static std::shared_ptr<Observer> log_from(Level least) {
-        return redlock::log_to([](Level /*level*/, std::string_view text) { say(std::string{text}); }, least);
+    static void write(Level /*level*/, std::string_view text) { say(std::string{text}); }
+
+    static std::shared_ptr<Observer> log_for(const Settings& settings) {
+        if (settings.verbosity > 0)
+            return redlock::log_to(write, settings.verbosity == 1 ? Level::info : Level::debug);
+        if (settings.is_report) return redlock::log_to(write, Level::error);
+        return std::make_shared<redlock::detail::SummingLog>(write);
     }
 
+    const bool is_verbose_;
     const std::shared_ptr<Observer> steps_;  ///< one --verbose already shows the lock and the unlock
 };
 
@@ -76,9 +83,8 @@ redlock::Options options_of(const Settings& settings, const redlock::Endpoints& 
     options.node_timeout = milliseconds_of(settings.node_timeout_s, "--node-timeout");
     options.connect_timeout = milliseconds_of(settings.connect_timeout_s, "--connect-timeout");
     options.client_name = "redlock-command";
-    options.owner = library::owner_of_this_process();
     const auto hint = library::add_settings<redlock::Redlock>(options, settings.sources, nodes, make_tls);
-    options.observer = std::make_shared<Log>(settings.verbosity, hint);
+    options.observer = std::make_shared<Log>(settings, hint);
     return options;
 }
 

@@ -2,6 +2,7 @@
 // Settings for the nodes, from the command line, the environment and files.
 #pragma once
 
+#include <chrono>
 #include <exception>
 #include <string>
 #include <string_view>
@@ -25,9 +26,10 @@ inline constexpr int not_found = 127;       ///< the command does not exist
 struct Settings {
     redlock::detail::settings::Sources sources{
         redlock::detail::settings::Setting::Kind::flag};  ///< the flags that have a variable
-    double node_timeout_s = 0.5;
-    double connect_timeout_s = 1;
+    double node_timeout_s = std::chrono::duration<double>{redlock::Options{}.node_timeout}.count();
+    double connect_timeout_s = std::chrono::duration<double>{redlock::Options{}.connect_timeout}.count();
     int verbosity = 0;
+    bool is_report = false;  ///< its output shows the state of the nodes, so the log need not
 
     /// Returns true if a person reads standard error. Hints depend on that, because cron mails all output.
     [[nodiscard]] bool is_verbose() const;
@@ -40,7 +42,7 @@ using redlock::detail::settings::seconds_in;
 [[nodiscard]] redlock::Endpoints nodes_of(const Settings& settings);
 [[nodiscard]] redlock::Options options_of(const Settings& settings, const redlock::Endpoints& nodes);
 
-/// Creates a Redlock on the nodes. Its observer writes errors to standard error, and more with --verbose.
+/// Creates a Redlock on the nodes. Its observer writes warnings to standard error, and more with --verbose.
 /// Throws std::invalid_argument or std::runtime_error if the settings are unusable. No exception text
 /// contains a password.
 [[nodiscard]] redlock::Redlock connect(const Settings& settings);

@@ -58,9 +58,6 @@ class CombinedObserver : public Observer {
         forward(all_, &Observer::on_other_list, event);
     }
     void on_shared(const SharedEvent& event) override { forward(all_, &Observer::on_shared, event); }
-    void on_patience_grown(const PatienceGrownEvent& event) override {
-        forward(all_, &Observer::on_patience_grown, event);
-    }
     void on_will(const WillEvent& event) override { forward(all_, &Observer::on_will, event); }
     void on_not_covered(const NotCoveredEvent& event) override {
         forward(all_, &Observer::on_not_covered, event);

@@ -16,10 +16,11 @@
 
 #include "redlock/detail/api/combined_observer.hpp"
 #include "redlock/detail/api/result.hpp"
+#include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/inline.hpp"
 #include "redlock/detail/base/times.hpp"
-#include "redlock/detail/protocol/quorum.hpp"
+#include "redlock/detail/protocol/votes.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI {
 
@@ -163,11 +164,6 @@ class LogObserver : public Observer {
     void on_other_list(const OtherListEvent& event) override {
         write(event.allows_two_holders ? Level::error : Level::warning, {event.endpoint, ": ", event.detail});
     }
-    void on_patience_grown(const PatienceGrownEvent& event) override {
-        write(Level::info,
-              {"Redis took ", event.answered_after.count(), " ms to answer, so the patience has grown to ",
-               event.patience.count(), " ms; set Options::quorum_timeout to keep it constant"});
-    }
     void on_missed(const MissedEvent& event) override {
         write(Level::warning, {event.count, " events were dropped: the log is too slow"});
     }
@@ -187,7 +183,7 @@ class LogObserver : public Observer {
     void write(Level level, std::initializer_list<Part> parts) {
         if (level < least_) return;
         const std::string text = printable(joined(parts));
-        const std::lock_guard lock{mutex_};
+        const std::lock_guard lock{mutex_.get()};
         log_(level, text);
     }
 
@@ -231,7 +227,7 @@ class LogObserver : public Observer {
 
     const Log log_;
     const Level least_;
-    std::mutex mutex_;
+    PerProcess<std::mutex> mutex_;
 };
 
 }  // namespace detail

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Defines production_options() and the functions of Settings. Included at the end of production.hpp.
+// Defines the functions of Settings. Included at the end of production.hpp.
 #pragma once
 
-#include <chrono>
 #include <memory>
 #include <stdexcept>
 #include <string>
@@ -12,7 +11,6 @@
 #include "redlock/detail/api/standard_error.hpp"
 #include "redlock/detail/api/summing_log.hpp"
 #include "redlock/detail/base/format.hpp"
-#include "redlock/detail/base/inline.hpp"
 #include "redlock/detail/base/system_errors.hpp"
 #include "redlock/detail/settings/environment.hpp"
 #include "redlock/observer.hpp"
@@ -32,7 +30,7 @@ template <class Locks>
 [[nodiscard]] Settings settings_from(const settings::Sources& sources, const Settings::MakeTls& make_tls,
                                      const Settings::Log& log) {
     const auto warn = [log](const std::string& text) { log(Level::warning, printable(text)); };
-    Settings found{settings::nodes_from(sources), production_options()};
+    Settings found{settings::nodes_from(sources), {}};
     Options& options = found.options;
     options.observer = std::make_shared<SummingLog>(log);
     if (const std::string why = sources.ignored_variable(); !why.empty()) warn(why);
@@ -51,23 +49,11 @@ template <class Locks>
 
 }  // namespace detail
 
-REDLOCK_INLINE Options production_options() {
-    using namespace std::chrono_literals;
-    Options options;
-    options.quorum_timeout = 1s;
-    options.close_timeout = 1s;
-    options.fence_ttl = 10min;
-    options.owner = detail::settings::owner_of_this_process();
-    options.observer = std::make_shared<detail::SummingLog>(detail::log_to_stderr);
-    options.watch_idle = true;
-    return options;
-}
-
 template <class>
 Settings Settings::from(const Entries& entries, const MakeTls& make_tls, const Log& log) try {
     return detail::settings_from<BasicRedlock<hiredis::Transport, LeaseClock>>(
         detail::settings::sources_of(entries.list()), make_tls ? make_tls : detail::refuse_tls,
-        log ? log : detail::log_to_stderr);
+        log ? log : detail::StandardError{});
 } catch (const std::invalid_argument& error) {
     throw std::invalid_argument{"redlock: " + detail::printable(detail::words_for(error))};
 } catch (const std::runtime_error& error) {

@@ -13,12 +13,19 @@
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
-/// Writes the line in one piece, and without stdio, for whose lock exit() would wait.
-inline void log_to_stderr(Level level, std::string_view text) {
-    // If standard error was closed, a node's socket may have its number. All ours are close-on-exec.
-    if (::fcntl(STDERR_FILENO, F_GETFD) != 0) return;
-    const std::string line = joined({"redlock: ", to_string(level), ": ", text, "\n"});
-    [[maybe_unused]] const auto written = ::write(STDERR_FILENO, line.data(), line.size());
-}
+/// A daemon may close standard error, and then get that number for a file or a socket of its own. So this
+/// writes nothing if standard error was closed at the construction, or is now close-on-exec.
+class StandardError {
+   public:
+    /// Writes the line in one piece, and without stdio, for whose lock exit() would wait.
+    void operator()(Level level, std::string_view text) const {
+        if (!was_open_ || ::fcntl(STDERR_FILENO, F_GETFD) != 0) return;
+        const std::string line = joined({"redlock: ", to_string(level), ": ", text, "\n"});
+        [[maybe_unused]] const auto written = ::write(STDERR_FILENO, line.data(), line.size());
+    }
+
+   private:
+    bool was_open_ = ::fcntl(STDERR_FILENO, F_GETFD) >= 0;
+};
 
 }}}  // namespace redlock::detail

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// The log of the recommended options, which an outage does not flood.
+// The default log, which an outage does not flood.
 #pragma once
 
 #include <algorithm>
-#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <mutex>
@@ -16,7 +15,7 @@
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/times.hpp"
-#include "redlock/detail/protocol/quorum.hpp"
+#include "redlock/detail/protocol/votes.hpp"
 #include "redlock/observer.hpp"
 
 // It needs observer.hpp, which omits it with REDLOCK_COMPILED.
@@ -33,14 +32,11 @@ class SummingLog final : public LogObserver {
     static constexpr std::chrono::seconds period{10};
 
     explicit SummingLog(Log log) : LogObserver{std::move(log), Level::warning} {}
-    ~SummingLog() override {
-        if (State* const state = state_; state != nullptr && !state->fork_mark.is_forked()) delete state;
-    }
 
     /// The status serves as a timer, because no other event may follow the last failure.
     [[nodiscard]] bool wants_status() const noexcept override { return true; }
     void on_status(const StatusEvent& event) override {
-        auto& [mutex, sums, fork_mark] = of_this_process(state_);
+        auto& [mutex, sums] = state_.get();
         const std::lock_guard lock{mutex};
         for (auto sum = sums.begin(); sum != sums.end();) {
             const bool stays = event.at - sum->since < period || write_sum(*sum, event.at);
@@ -70,7 +66,6 @@ class SummingLog final : public LogObserver {
     struct State {
         std::mutex mutex;
         std::vector<Sum> sums;
-        ForkMark fork_mark;
     };
 
     /// If the nodes' errors differ without end, the code alone counts as the cause.
@@ -78,7 +73,7 @@ class SummingLog final : public LogObserver {
 
     [[nodiscard]] bool admits(Level level, const Setback& setback) override {
         if (setback.code == errc::lost) return true;
-        auto& [mutex, sums, fork_mark] = of_this_process(state_);
+        auto& [mutex, sums] = state_.get();
         const std::lock_guard lock{mutex};
         std::string cause = cause_of(setback.nodes);
         Sum* sum = find(sums, setback, cause);
@@ -128,13 +123,13 @@ class SummingLog final : public LogObserver {
     }
 
     void write_all(Clock::time_point now) {
-        auto& [mutex, sums, fork_mark] = of_this_process(state_);
+        auto& [mutex, sums] = state_.get();
         const std::lock_guard lock{mutex};
         for (Sum& sum : sums) write_sum(sum, now);
         sums.clear();
     }
 
-    std::atomic<State*> state_{nullptr};
+    PerProcess<State> state_;
 };
 
 }}}  // namespace redlock::detail

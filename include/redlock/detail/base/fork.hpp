@@ -75,4 +75,27 @@ template <class T>
     return *known;
 }
 
+/// Holds one T for each process. A forked child gets a new one, and never touches its parent's, in which a
+/// thread may have left a mutex locked. Thread-safe.
+template <class T>
+class PerProcess {
+   public:
+    PerProcess() = default;
+    PerProcess(const PerProcess&) = delete;
+    PerProcess& operator=(const PerProcess&) = delete;
+    ~PerProcess() {
+        if (Marked* const own = current_; own != nullptr && !own->fork_mark.is_forked()) delete own;
+    }
+
+    [[nodiscard]] T& get() { return of_this_process(current_).value; }
+
+   private:
+    struct Marked {
+        T value{};
+        ForkMark fork_mark;
+    };
+
+    std::atomic<Marked*> current_{nullptr};
+};
+
 }}}  // namespace redlock::detail

@@ -2,6 +2,7 @@
 // How a thread waits for another: it spins briefly, or parks on a condition variable.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
@@ -33,6 +34,13 @@ class ParkingLot {
     void give_back(std::condition_variable& spot) noexcept {
         REDLOCK_ASSERT(free_.size() < spots_.size());
         free_.push_back(&spot);
+    }
+
+    /// Returns how long a thread sleeps between two checks: `interval`, or longer if many are parked. All of
+    /// them together then check once a millisecond, so they cannot starve the thread that they wait for.
+    [[nodiscard]] std::chrono::nanoseconds paced(std::chrono::nanoseconds interval) const noexcept {
+        const std::chrono::milliseconds turn_of_all{std::ssize(spots_) - std::ssize(free_)};
+        return std::max<std::chrono::nanoseconds>(interval, turn_of_all);
     }
 
    private:

@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <utility>
 
 #include "redlock/detail/base/ref.hpp"
@@ -37,16 +38,15 @@ struct Stamp {
     std::chrono::nanoseconds drift{0};  ///< how far the clocks may differ by the end of that ttl
     TimePoint until{};                  ///< the keys last until then at least: built_at + ttl - drift
 
-    std::int64_t numbers = 1;  ///< how many numbers an acquire takes from each counter
-    Fences fences{};           ///< set if the request names the fencing tokens, instead of taking them
+    std::int64_t numbers = 1;               ///< how many numbers an acquire takes from each counter
+    std::optional<std::int64_t> wall_us{};  ///< set if it proposes a new lock's fencing tokens from this time
+    Fences fences{};  ///< set if the request names the fencing tokens, instead of taking them
     Ref<const RoundSummary> follows{};  ///< for a commit: the votes whose fencing tokens it settles
 
     std::int64_t raise_to = 0;  ///< unless this is 0, a node that says yes raises its counters to it (R52)
     std::uint32_t shortenings = 0;  ///< how often the lease had been shortened
     bool is_renewal = false;
     bool may_repeat = false;  ///< it is safe to run twice (R9)
-    /// It may shorten a ttl, and no counter keeps it from running after a later extension (R75).
-    bool must_not_run_late = false;
 };
 
 /// A command with its stamp. Only Requests can stamp one, and nobody can change a stamp.

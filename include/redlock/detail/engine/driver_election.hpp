@@ -63,6 +63,11 @@ class DriverElection {
 
     [[nodiscard]] bool has_parked() const noexcept { return !parked_.empty(); }
 
+    /// See ParkingLot::paced().
+    [[nodiscard]] std::chrono::nanoseconds paced(std::chrono::nanoseconds interval) const noexcept {
+        return parking_lot_.paced(interval);
+    }
+
     /// Must precede park().
     void add(Call& call) {
         REDLOCK_ASSERT(!call.is_parked && !is_driver());

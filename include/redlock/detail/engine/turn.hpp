@@ -87,7 +87,7 @@ REDLOCK_INLINE void Engine::drain(TimePoint until) noexcept {
     take_inbox(lock);
     flush();
     const std::chrono::milliseconds node_timeout = options().node_timeout;
-    const auto close_timeout = std::max(node_timeout, options().close_timeout.value_or(node_timeout));
+    const auto close_timeout = std::max(node_timeout, options().close_timeout.value_or(default_timeout));
     const TimePoint close_by = until + (close_timeout - node_timeout);
     const auto step = std::max<std::chrono::nanoseconds>(node_timeout, 2 * deadlines().round_trip());
     const TimePoint latest = until + 20 * step;

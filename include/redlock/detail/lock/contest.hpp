@@ -56,7 +56,7 @@ class Contest {
         attempt.is_tie_break = true;
         const auto known_time = round_time(attempt);
         const auto is_over = [&] {
-            if (!attempt.uses_long_timeout && round_time(attempt) > known_time)  // a far node has logged in
+            if (!attempt.has_wait && round_time(attempt) > known_time)  // a far node has logged in
                 timing.latest = last_of(timing.latest, began + round_time(attempt));
             return has_passed(timing.latest, scheduler_.now());
         };

@@ -20,7 +20,6 @@
 #include "redlock/detail/nodes/patience.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/nodes/round_deadline.hpp"
-#include "redlock/detail/nodes/slow_quorum.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
@@ -28,9 +27,7 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 class Deadlines {
    public:
     Deadlines(const Context& context, const std::vector<Node>& nodes, NodesEvents& events)
-        : slow_quorum{context, nodes}, context_{context}, nodes_{nodes}, events_{events} {}
-
-    SlowQuorumEstimate slow_quorum;
+        : context_{context}, nodes_{nodes}, events_{events} {}
 
     // ---- for any thread ----------------------------------------------------------------------------
 
@@ -45,7 +42,7 @@ class Deadlines {
 
     /// Returns the longest time that a round may wait.
     [[nodiscard]] std::chrono::nanoseconds limit(Patience patience) const noexcept {
-        return patience.for_quorum(std::max(longest_round_trip(), slow_quorum.round_trip()), options());
+        return patience.for_quorum(options());
     }
 
     /// Returns the time that a round may need on healthy nodes.
@@ -79,14 +76,12 @@ class Deadlines {
     /// or the deadline has passed. `now` is the time up to which the replies are read.
     void update(Round& round, TimePoint now, bool may_start_over) {
         if (round.decided || !round.continuation) return;
-        slow_quorum.forget_if_due(round.started);
-        RoundProgress progress{
-            now, {}, round_trip(), longest_round_trip(), slow_quorum.round_trip(), may_start_over};
+        RoundProgress progress{now, {}, round_trip(), longest_round_trip(), may_start_over};
         for (std::size_t i = 0; round.patience && i < nodes_.size(); ++i) {
             const Node& node = nodes_[i];
             const Ballot& ballot = round.ballots[i];
             progress.nodes.push_back({ballot.vote, node.is_up, ballot.delivery.lost_connection,
-                                      node.round_trip.best(), node.in_flight.longest_wait(round.started)});
+                                      node.in_flight.longest_wait(round.started)});
         }
         events_.on_new_deadline(round, deadline_of(round, progress, options()));
     }
@@ -126,19 +121,16 @@ class Deadlines {
     [[nodiscard]] LimitedBy limited_by(const Round& round) const noexcept {
         const Patience& patience = *round.patience;
         const auto waited = std::chrono::ceil<std::chrono::milliseconds>(round.deadline - round.timed_from());
-        const auto trip = std::max(round_trip(), slow_quorum.round_trip());
-        if (waited >= patience.for_quorum(trip, options()))
-            return patience.limited_by(waited, trip, options());
+        if (waited >= patience.for_quorum(options())) return patience.limited_by(waited, options());
         if (!has_passed(round.limit + round.held_up, round.deadline)) return LimitedBy::outage;
-        const bool is_waiter = patience.uses_long_timeout && round.command.kind() != Command::Kind::extend;
-        return is_waiter ? LimitedBy::wait : LimitedBy::call;
+        return patience.has_wait ? LimitedBy::wait : LimitedBy::call;
     }
 
     /// Returns true if the `silence` before a round says more than the short time that it has `waited`.
     [[nodiscard]] bool is_in_outage(LimitedBy cause, std::chrono::nanoseconds silence,
                                     std::chrono::nanoseconds waited) const noexcept {
         if (cause == LimitedBy::outage || (cause == LimitedBy::wait && silence >= waited)) return true;
-        const auto longest = Patience{.uses_long_timeout = true}.for_quorum({}, options());
+        const auto longest = limit({});
         return silence >= longest && waited < longest;
     }
 
@@ -147,7 +139,6 @@ class Deadlines {
             case LimitedBy::call:
             case LimitedBy::outage: break;
             case LimitedBy::wait: return ", or raise LockOptions::wait or wait_unreachable";
-            case LimitedBy::node_timeout: return ", or raise Options::node_timeout";
             case LimitedBy::quorum_timeout: return ", or raise Options::quorum_timeout";
             case LimitedBy::ttl: return ", or raise the ttl, of which a round gets a tenth";
             case LimitedBy::quorum_timeout_and_ttl:

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Notices that this machine's wall clock is too far off for Options::fence_ttl.
+// Keeps a client from taking fencing tokens while this machine's wall clock is too far off.
 //
 // Once a counter has expired, the next fencing token comes from a client's clock. So the clients' clocks must
 // differ by less than fence_ttl. That holds if each is within fence_ttl / 2 of the nodes' time.
@@ -7,6 +7,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -16,8 +17,9 @@
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/base/times.hpp"
+#include "redlock/detail/core/clock_watch.hpp"
+#include "redlock/detail/core/request.hpp"
 #include "redlock/detail/nodes/context.hpp"
-#include "redlock/detail/nodes/node.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/events.hpp"
 
@@ -35,21 +37,41 @@ struct WrongClock {
                        " that of Redis, more than half of Options::fence_ttl (", in_seconds(fence_ttl), ")"});
     }
     static constexpr std::string_view consequence =
-        "if clients' clocks differ by that whole time, fencing tokens can go backwards after a counter "
-        "expires, and a fence then refuses the holder";
+        "this client takes no new fenced lock, because its fencing tokens could go backwards";
     static constexpr std::string_view remedy =
         "synchronise the clocks of this machine and Redis (NTP), or raise Options::fence_ttl in all clients";
 };
 
-/// Uses what each node's ClockWatch knows, and sends nothing. Driver only.
+/// Compares our wall clock with the times that the nodes have reported, and sends nothing. Driver only.
 class OwnClock {
    public:
-    OwnClock(const Context& context, const std::vector<Node>& nodes) : context_{context}, nodes_{nodes} {}
+    explicit OwnClock(const Context& context) : context_{context}, nodes_(context.size()) {}
+
+    /// Node `i` has reported its time, in microseconds since 1970, at some moment after `sent`.
+    void on_time(std::size_t i, std::int64_t node_us, TimePoint sent) {
+        if (!context_.options().fencing) return;
+        nodes_[i].on_time(node_us, sent, context_.now(), context_.options());
+        update();
+    }
+
+    /// Returns true if the request proposes fencing tokens from a wrong clock. Such a request must not be
+    /// sent, because it would take a counter ahead of all other clocks.
+    [[nodiscard]] bool bars(const Stamp& stamp) {
+        if (!stamp.wall_us) return false;
+        constexpr std::chrono::milliseconds least_step{100};
+        if (std::chrono::abs(skew_of(*stamp.wall_us, stamp.built_at) - skew_) > least_step) update();
+        return is_wrong();
+    }
+
+    /// Say what the last on_time() or bars() has found. reason() requires is_wrong().
+    [[nodiscard]] bool is_wrong() const noexcept { return !reason_.empty(); }
+    [[nodiscard]] const std::string& reason() const noexcept { return reason_; }
 
     /// Returns nothing unless a quorum is certainly too far ahead, or certainly too far behind.
     [[nodiscard]] std::optional<WrongClock> fault() const {
         PerNode<std::chrono::microseconds> offsets(nodes_.size());
-        for (std::size_t i = 0; i < offsets.size(); ++i) offsets[i] = offset_of(i);
+        for (std::size_t i = 0; i < offsets.size(); ++i)
+            offsets[i] = nodes_[i].certain_offset(context_.clock(), context_.options());
         sort_few(offsets);
         const std::size_t quorum = quorum_of(offsets.size());
         const std::chrono::microseconds at_least = offsets[offsets.size() - quorum];
@@ -59,32 +81,36 @@ class OwnClock {
         return std::nullopt;
     }
 
-    /// Node `i` has answered TIME. Warns only if this node shows the offset too, as other replies may be old.
-    void on_time(std::size_t i) {
-        if (!context_.events() || !is_too_much(std::chrono::abs(offset_of(i)))) return;
+   private:
+    /// Returns a difference that changes only if somebody sets the wall clock, or the machine is suspended.
+    [[nodiscard]] static std::chrono::microseconds skew_of(std::int64_t wall_us, TimePoint at) noexcept {
+        return std::chrono::microseconds{wall_us} - in_us(at.reading(0));
+    }
+
+    /// Warns at most once an hour.
+    void update() {
         const TimePoint now = context_.now();
-        if (reported_at_ && now - *reported_at_ < std::chrono::hours{1}) return;
+        skew_ = skew_of(context_.clock().wall_us(), now);
         const std::optional<WrongClock> wrong = fault();
-        if (!wrong) return;
+        if (!wrong) return reason_.clear();
+        reason_ = joined({wrong->text(), ": ", WrongClock::consequence, "; ", WrongClock::remedy});
+        if (!context_.events() || (reported_at_ && now - *reported_at_ < std::chrono::hours{1})) return;
         reported_at_ = now;
         context_.events()->post(&Observer::on_clock_offset, [&](ClockOffsetEvent& event) {
             event.offset = wrong->offset;
-            event.detail = joined({wrong->text(), ": ", WrongClock::consequence, "; ", WrongClock::remedy});
+            event.detail = reason_;
         });
     }
 
-   private:
-    [[nodiscard]] std::chrono::microseconds offset_of(std::size_t i) const {
-        if (!nodes_[i].is_up) return {};
-        return nodes_[i].clock_watch().certain_offset(context_.clock(), context_.options());
-    }
-
     [[nodiscard]] bool is_too_much(std::chrono::microseconds offset) const noexcept {
-        return context_.options().fencing && offset > context_.options().fence_ttl / 2;
+        return offset > context_.options().fence_ttl / 2;
     }
 
     const Context& context_;
-    const std::vector<Node>& nodes_;
+    /// Not those of the voters, which would take the coarse time of a login for a jump.
+    std::vector<ClockWatch> nodes_;
+    std::chrono::microseconds skew_{0};  ///< at the last update()
+    std::string reason_;
     std::optional<TimePoint> reported_at_;
 };
 

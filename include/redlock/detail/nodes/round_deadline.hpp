@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The one function that says when a round ends (R54, R67, R68).
+// The one function that says when a round ends (R54, R67).
 #pragma once
 
 #include <algorithm>
@@ -18,7 +18,7 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// How much of its limit a round may use while it lacks the answers of a quorum.
 enum class Allowance : std::uint8_t {
-    fitted,       ///< the patience for the nearest quorum that is likely to answer
+    fitted,       ///< the patience, if a quorum is likely to answer
     whole,        ///< all of it: the round follows an arbiter or another round, or asks only a minority
     connections,  ///< all of it and connect_timeout, because a quorum was still connecting at the start
 };
@@ -40,8 +40,7 @@ struct RoundTiming : RoundPlan {
 struct NodeProgress {
     Vote vote = Vote::pending;
     bool is_up = true;
-    bool lost_connection = false;  ///< see Ballot
-    std::chrono::nanoseconds round_trip{0};
+    bool lost_connection = false;         ///< see Ballot
     std::chrono::nanoseconds silence{0};  ///< how long its oldest request had waited when the round started
 };
 
@@ -50,27 +49,20 @@ struct RoundProgress {
     PerNode<NodeProgress> nodes{};
     std::chrono::nanoseconds to_quorum{0};  ///< the round trips of Deadlines
     std::chrono::nanoseconds to_farthest{0};
-    std::chrono::nanoseconds learned{0};  ///< see SlowQuorumEstimate
     bool may_start_over = false;  ///< an acquire has lost connections, and a new attempt is quicker (R9)
 };
 
-/// Returns the patience for the nearest quorum that is likely to answer. If there is none, it is just long
-/// enough to notice a recovery, so only the first calls of an outage wait long.
+/// Returns the patience if a quorum is likely to answer. Otherwise the time is just long enough to notice a
+/// recovery, so only the first calls of an outage wait long.
 [[nodiscard]] inline std::chrono::nanoseconds time_for_quorum(Patience patience,
                                                               const RoundProgress& progress,
-                                                              std::chrono::nanoseconds least_trip,
                                                               const Options& options) {
-    PerNode<std::chrono::nanoseconds> times;
-    for (const NodeProgress& node : progress.nodes) {
-        const auto time = patience.for_quorum(std::max(node.round_trip, least_trip), options);
-        const bool may_answer = node.vote == Vote::pending ? node.silence < time : is_answer(node.vote);
-        if (node.is_up && may_answer) times.push_back(time);
-    }
-    const std::size_t quorum = quorum_of(progress.nodes.size());
-    if (times.size() < quorum)
-        return std::max<std::chrono::nanoseconds>(options.node_timeout, 2 * progress.to_quorum);
-    sort_few(times);
-    return times[quorum - 1];
+    const std::chrono::nanoseconds time = patience.for_quorum(options);
+    const auto may_answer = [time](const NodeProgress& node) {
+        return node.is_up && (node.vote == Vote::pending ? node.silence < time : is_answer(node.vote));
+    };
+    if (count_if(progress.nodes, may_answer) >= quorum_of(progress.nodes.size())) return time;
+    return std::max<std::chrono::nanoseconds>(options.node_timeout, 2 * progress.to_quorum);
 }
 
 /// Returns the round's deadline. Call it again if that has passed, because the round may then get more time.
@@ -94,11 +86,9 @@ struct RoundProgress {
         return first_of(limit, from + std::max(round_time, round_trips_per_round * *round.quorum_took));
     }
 
-    const auto for_quorum = [&](std::chrono::nanoseconds least_trip) {
-        if (round.allowance == Allowance::whole) return limit;
-        return first_of(limit, from + time_for_quorum(*round.patience, progress, least_trip, options));
-    };
-    const TimePoint usual = for_quorum({});
+    const TimePoint usual = round.allowance == Allowance::whole
+                                ? limit
+                                : first_of(limit, from + time_for_quorum(*round.patience, progress, options));
     if (progress.may_start_over) return first_of(usual, from + round_time);
     if (!has_passed(usual, progress.now)) return usual;
 
@@ -107,7 +97,7 @@ struct RoundProgress {
     };
     if (round.repeat_until && std::ranges::any_of(progress.nodes, is_repeated))
         return *round.repeat_until + round.held_up;
-    return for_quorum(progress.learned);
+    return usual;
 }
 
 }}}  // namespace redlock::detail

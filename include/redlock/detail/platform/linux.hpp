@@ -56,8 +56,8 @@ class WakeUp {
     }
 
    private:
-    Descriptor counter_{
-        checked(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), "redlock: cannot open an eventfd to wake its I/O")};
+    Descriptor counter_{checked(above_standard([] { return ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK); }),
+                                "redlock: cannot open an eventfd to wake its I/O")};
 };
 
 /// One descriptor that stands for all of a transport's sockets and timers, for the application's event loop.
@@ -137,10 +137,11 @@ class OuterHandle {
 
     std::mutex mutex_;  ///< the driver closes sockets, and another thread may call watch()
     WakeUp signal_;
-    Descriptor epoll_{checked(::epoll_create1(EPOLL_CLOEXEC),
+    Descriptor epoll_{checked(above_standard([] { return ::epoll_create1(EPOLL_CLOEXEC); }),
                               "redlock: cannot open an epoll descriptor for an event loop")};
-    Descriptor timer_{checked(::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK),
-                              "redlock: cannot open a timerfd for an event loop")};
+    Descriptor timer_{
+        checked(above_standard([] { return ::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK); }),
+                "redlock: cannot open a timerfd for an event loop")};
     SmallVector<Watched, 8> watched_;
     std::optional<SteadyTime> set_for_;  ///< when the timer fires
 };

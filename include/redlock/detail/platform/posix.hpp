@@ -38,10 +38,14 @@ inline void wait(std::vector<pollfd>& watched, std::optional<std::chrono::nanose
 class WakeUp {
    public:
     WakeUp() {
-        std::array<int, 2> ends{};
-        checked(::pipe(ends.data()), "redlock: cannot open a pipe to wake its I/O");
-        reader_ = Descriptor::nonblocking(ends[0]);
-        writer_ = Descriptor::nonblocking(ends[1]);
+        const auto open = [this] {  // the reader gets the lower number
+            std::array<int, 2> ends{};
+            if (::pipe(ends.data()) != 0) return -1;
+            writer_ = Descriptor::nonblocking(ends[1]);
+            return ends[0];
+        };
+        reader_ = Descriptor::nonblocking(
+            checked(above_standard(open), "redlock: cannot open a pipe to wake its I/O"));
     }
 
     [[nodiscard]] int fd() const noexcept { return reader_.get(); }

@@ -9,13 +9,11 @@
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/small_vector.hpp"
+#include "redlock/detail/protocol/votes.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
-
-/// Returns a majority of the configured nodes, so any two quorums share a node.
-[[nodiscard]] constexpr std::size_t quorum_of(std::size_t node_count) noexcept { return node_count / 2 + 1; }
 
 /// Holds one T for each node. The usual five need no allocation.
 template <class T>
@@ -44,11 +42,6 @@ inline constexpr std::chrono::milliseconds longest_ttl = std::chrono::hours{8'76
                                 const Options& options) noexcept {
     const std::chrono::nanoseconds full = validity_of(asked_for, options);
     return 3 * (full / 4) <= left && left <= full;
-}
-
-/// Returns true for a yes or a no.
-[[nodiscard]] constexpr bool is_answer(Vote vote) noexcept {
-    return vote == Vote::granted || vote == Vote::denied || vote == Vote::absent;
 }
 
 /// Counts the votes of one round as they arrive.
@@ -103,6 +96,15 @@ class Tally {
                                                               const Options& options) noexcept {
     const auto left = std::chrono::floor<std::chrono::milliseconds>(2 * (validity_of(ttl, options) / 3));
     return std::max(left - options.node_timeout, std::chrono::milliseconds{0});
+}
+
+/// Caps a default stop time, so that the holder still rides out a short outage.
+[[nodiscard]] inline std::chrono::milliseconds default_margin(std::chrono::milliseconds wanted,
+                                                              std::chrono::milliseconds ttl,
+                                                              const Options& options) noexcept {
+    const bool has_quarantine = options.restart_quarantine > std::chrono::milliseconds{0};
+    const auto span = has_quarantine ? std::min(ttl, *options.restart_quarantine) : ttl;
+    return std::min({wanted, span / 3, longest_margin(ttl, options)});
 }
 
 }}}  // namespace redlock::detail

@@ -46,7 +46,6 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail::settings {
         const bool precedes_digit = std::isdigit(static_cast<unsigned char>(text[at + 1])) != 0;
         if ((text[at] == '_' || text[at] == '\'') && precedes_digit) text.erase(at, 1);
     }
-    if (const auto one = seconds_per(text)) return one;
     double sum = 0;
     double previous_unit = std::numeric_limits<double>::infinity();
     std::string_view rest = text;
@@ -69,8 +68,13 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail::settings {
     return sum;
 }
 
-/// The end of the message for a text that seconds_in() refuses.
-inline constexpr const char* not_a_time = " is not a time; write it like 500ms, 1.5s, 1m30s, 2h or 1d";
+/// Returns the end of the message for a text that seconds_in() refuses.
+[[nodiscard]] inline std::string why_no_time(std::string_view time) {
+    std::string text{trimmed(time)};
+    to_lower(text);
+    return joined({seconds_per(text) ? " has a unit, but no number" : " is not a time",
+                   "; write it like 500ms, 1.5s, 1m30s, 2h or 1d"});
+}
 
 /// Throws std::invalid_argument, which names the source, if the time is negative or more than ten years.
 [[nodiscard]] inline std::chrono::milliseconds milliseconds_of(double seconds, std::string_view source = {}) {

@@ -102,7 +102,8 @@ class SocketServer {
         address.sun_family = AF_UNIX;
         path_.copy(address.sun_path, sizeof address.sun_path - 1);
         const std::string what = "redlock::testing: cannot listen on the socket " + path_;
-        Descriptor socket = Descriptor::nonblocking(checked(::socket(AF_UNIX, SOCK_STREAM, 0), what.c_str()));
+        Descriptor socket = Descriptor::nonblocking(
+            checked(above_standard([&] { return ::socket(AF_UNIX, SOCK_STREAM, 0); }), what.c_str()));
         ::unlink(path_.c_str());
         checked(::bind(socket.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address),
                 what.c_str());
@@ -169,7 +170,7 @@ class SocketServer {
 
     void accept() {
         for (;;) {
-            const int fd = ::accept(listener_.get(), nullptr, nullptr);
+            const int fd = above_standard([&] { return ::accept(listener_.get(), nullptr, nullptr); });
             if (fd < 0) break;
             clients_.push_back({Descriptor::nonblocking(fd), model_.connect()});
         }

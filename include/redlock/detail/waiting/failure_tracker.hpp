@@ -63,7 +63,7 @@ class FailureTracker {
         if (!engine_.options().fail_on_wrong_login || !failure_ || !failure_->is_login_refused())
             return false;
         REDLOCK_ASSERT(engine_.is_driver());
-        return !engine_.nodes().has_been_let_in();
+        return !engine_.nodes().has_been_let_in() || lacks_right(*failure_);
     }
 
     /// Returns the failure of a call whose wait ends between attempts.

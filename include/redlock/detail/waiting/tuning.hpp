@@ -47,8 +47,8 @@ inline constexpr std::chrono::nanoseconds gap_max = std::chrono::milliseconds{50
 
 /// A waiter checks the nodes after this long without a notice, and then at doubling intervals.
 inline constexpr std::chrono::nanoseconds first_interval = std::chrono::milliseconds{250};
-/// The intervals grow at least to this length. It also bounds a head start, and each sleep of a thread,
-/// because a sleep does not count the time in which the machine is suspended.
+/// The intervals grow at least to this length. It also bounds a head start, and each sleep of up to 1,000
+/// threads, because a sleep does not count the time in which the machine is suspended.
 inline constexpr std::chrono::milliseconds long_interval = std::chrono::seconds{1};
 /// A waiter that expects a notice checks this many times less often than one that polls.
 inline constexpr int polls_per_check = 4;

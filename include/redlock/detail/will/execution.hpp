@@ -94,7 +94,7 @@ class Execution {
     };
 
     [[nodiscard]] RoundPtr round_for(const Item& item) const {
-        constexpr Patience patience{endless, /*uses_long_timeout=*/true};
+        constexpr Patience patience{endless};
         const TimePoint now = scheduler_.now();
         const ListedLock& lock = *item.lock;
         const WillHeader& header = wills_[item.will].contents.header;

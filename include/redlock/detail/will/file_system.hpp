@@ -111,7 +111,8 @@ inline constexpr std::uint32_t overlayfs_magic = 0x794C'7630;
 
 /// Creates an unnamed file, so that a crash leaves no partial file. On failure, returns -1 and sets errno.
 [[nodiscard]] inline int create_unnamed(const std::filesystem::path& directory) noexcept {
-    return ::open(directory.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, will_mode);
+    return above_standard(
+        [&] { return ::open(directory.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, will_mode); });
 }
 
 /// Returns 0, or the error.

@@ -56,7 +56,8 @@ class LockedFile {
         check(memory != MAP_FAILED);
         memory_ = {memory, Unmap{size_}};
 
-        file_ = Descriptor{::open(link_to(locked).c_str(), O_RDWR | O_CLOEXEC)};
+        file_ =
+            Descriptor{above_standard([&] { return ::open(link_to(locked).c_str(), O_RDWR | O_CLOEXEC); })};
         check(file_.get() >= 0);
         locked = {};
         if (::flock(file_.get(), LOCK_SH | LOCK_NB) == 0) errno = ENOLCK;  // a sandbox may only imitate Linux

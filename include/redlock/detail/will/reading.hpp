@@ -65,7 +65,8 @@ struct FoundWill {
 /// The file lock is shared, so one executor never makes a dead will look alive to another. The lock need not
 /// be kept, because nobody locks a will for writing a second time.
 [[nodiscard]] inline Descriptor open_if_dead(const std::filesystem::path& path) noexcept {
-    Descriptor file{::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)};
+    Descriptor file{
+        above_standard([&] { return ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK); })};
     if (file.get() >= 0 && ::flock(file.get(), LOCK_SH | LOCK_NB) != 0) return {};
     return file;
 }
