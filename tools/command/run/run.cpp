@@ -157,7 +157,8 @@ int run(const Settings& settings, const RunSettings& how) {
     try {
         // These may wait for a pipe, so they come before any signal is blocked.
         const redlock::Endpoints nodes = nodes_of(settings);
-        const redlock::Options options = options_of(settings, nodes);
+        redlock::Options options = options_of(settings, nodes);
+        options.made_by = 0;  // so the owner stays this process, which the caller knows, and not the keeper
         check_stop_time(how, options);
         const bool is_verbose = settings.is_verbose();
         const SavedTerminal terminal;
