@@ -21,7 +21,8 @@ for subcommand in inspect 'watch --count 1'; do
 done
 expect 0 'end in .prom' -v run --metrics-file "$directory/job.txt" a true
 expect 0 '' run -e -o --close a true
-expect 0 '--quarantine is shorter' -v run --quarantine 1ms a true
+expect 0 'longer than the quarantine of 1 ms, .* raise --quarantine' run --quarantine 1ms a true
+expect 0 'longer than the quarantine of 1000 ms' run --quarantine 1s --ttl 1s --hold 1m held true
 expect 0 "acquired 'a'" -v run a true
 expect 0 "unlocked 'a'" -v run a true
 
@@ -29,12 +30,24 @@ expect 0 "unlocked 'a'" -v run a true
 for time in 90 +90 9e1 90s '90 S' ' 90sec ' 1.5m .025h 90000ms 90_000ms 1m30s '1 minute 30 seconds' 1m29s1000ms; do
     expect 125 '^redlock: --node-timeout is 90000 ms' --node-timeout "$time" inspect x
 done
-for pair in 30min=1800000 h=3600000 1d=86400000 1w1d1h1m1s1ms=694861001; do
+for pair in 30min=1800000 1h=3600000 1d=86400000 1w1d1h1m1s1ms=694861001; do
     expect 125 "is ${pair#*=} ms" --node-timeout "${pair%=*}" inspect x
 done
 for time in 1h30 1,5s 1:30 1s1m 1m-5s '1 2' 1month nan inf; do
     expect 125 "--ttl: '$time' is not a time" run --ttl "$time" x true
 done
+# An empty variable leaves only the unit, as in ${TTL}s.
+for time in s ms ' H ' minutes; do
+    expect 125 "--ttl: '$time' has a unit, but no number" run --ttl "$time" x true
+done
+expect 125 "--quarantine: 's' has a unit, but no number" --quarantine s inspect x
+REDLOCK_FENCE_TTL=m expect 125 'REDLOCK_FENCE_TTL has a unit, but no number' inspect x
+# Its author meant milliseconds.
+for time in 1000 30000 30_000 3e4; do
+    expect 125 '--quarantine needs a unit' --quarantine "$time" inspect x
+    REDLOCK_QUARANTINE=$time expect 125 'REDLOCK_QUARANTINE needs a unit' inspect x
+done
+for time in 999 30000ms 1000s; do expect 0 '' --quarantine "$time" list; done
 expect 0 '^86[34][0-9]{5}$' --nodes "${REDLOCK_NODES%%,*}" --quarantine -1 run --ttl 1d -w 1m30s --kill-after 90sec x \
     redis-cli -s "$directory/node1.sock" pttl x
 expect 0 '' watch --interval 1sec --count 1

@@ -26,6 +26,16 @@ note_names_the_right_variable() {
     said "'redlock_nodes' is set"
 }
 
+note_names_a_part_of_the_uri() {
+    local name
+    for name in DB DATABASE REDIS_DB HOST TLS; do
+        with "REDLOCK_$name=hunter2" expect_output 1 check
+        said "^note unknown_variable: 'REDLOCK_$name' is set, but redlock reads .* from the URIs\$"
+        said 'redis://HOST/DB'
+        never_said hunter2
+    done
+}
+
 note_changes_no_status() {
     local -x REDLOCK_QUARANTAINE=1h
     expect_json 0 "j['fit'] and ('note', 'unknown_variable', None) in [(f['severity'], f['code'], f['node']) for f in j['findings']]" \
@@ -50,7 +60,7 @@ name_is_printable_and_has_no_value() {
 others_go_unmentioned() {
     local name
     for name in NAME NAME_2 FENCING_TOKEN FENCING_TOKEN_2 PERMIT PORT SERVICE_HOST SERVICE_PORT PORT_6379_TCP PORT_6379_TCP_ADDR \
-        NODES_PORT NODES_SERVICE_HOST SENTINEL_PORT TEST_NODES TEST_PASSWORD BUILD_TESTS PREFIX VERSION TLS MODE KEY_PREFIX \
+        NODES_PORT NODES_SERVICE_HOST SENTINEL_PORT TEST_NODES TEST_PASSWORD BUILD_TESTS PREFIX VERSION DB_NAME TLS_VERSION MODE KEY_PREFIX \
         CACHE NODE_NAME NODE_TIMEOUT TTL; do
         local -x "REDLOCK_$name=1"
     done
@@ -66,5 +76,5 @@ only_check_says_it() {
     never_said QUARANT
 }
 
-run_cases note_names_the_right_variable note_changes_no_status note_appears_without_nodes \
-    name_is_printable_and_has_no_value others_go_unmentioned only_check_says_it
+run_cases note_names_the_right_variable note_names_a_part_of_the_uri note_changes_no_status \
+    note_appears_without_nodes name_is_printable_and_has_no_value others_go_unmentioned only_check_says_it

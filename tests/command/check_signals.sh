@@ -86,9 +86,12 @@ END
         expect 1 '' run -w 300ms a true
     }
     interrupt 'timeout 100 sh slow.sh; true'
-    kill -TERM "$wrapper"
+    kill -TERM "$wrapper" # supervisors repeat it
+    expect 1 '' run -w 500ms a true
+    ! has_ended "$(<job)" || fail 'a second SIGTERM kills the job'
+    kill -INT "$wrapper"
     ends_with 143
-    has_ended "$(<job)" || fail 'a second signal does not kill the job'
+    has_ended "$(<job)" || fail 'SIGINT does not kill the job'
 
     interrupt 'sh slow.sh; true'
     kill -HUP "$wrapper" # the terminal closes
@@ -102,8 +105,25 @@ END
     ends_with 2
 }
 
+child_of_a_killed_shell_keeps_the_lock() {
+    local signal
+    echo 'echo $$ >job; echo ready; until test -e finish; do sleep 0.05; done' >child.sh
+    for signal in KILL TERM; do
+        rm -f finish
+        start orphan.out run --kill-after 100ms a sh -c 'echo $$ >shell; sh child.sh; true'
+        says orphan.out ready
+        pids+=("$(<job)")
+        kill -s $signal "$(<shell)"
+        says orphan.out 'outlives the command, and keeps the lock'
+        expect 1 '' run -n a true
+        touch finish
+        ends_with $((128 + $(kill -l $signal)))
+        expect 0 '' run -n a true
+    done
+}
+
 background_does_not_keep_the_lock() {
-    expect 143 'continues without the lock' run --kill-after 100ms a sh -c 'sleep 30 & echo $! >job; kill $$'
+    expect 143 'continues without the lock' run --single-child --kill-after 100ms a sh -c 'sleep 30 & echo $! >job; kill $$'
     pids+=("$(<job)")
 
     start stopped.out run a sh -c 'sh -c "echo \$\$ >job; echo ready; kill -STOP \$\$" & wait'
@@ -258,4 +278,5 @@ single_child_spares_the_workers() {
 run_cases stop_signals_of_containers_reach_the_job single_child_spares_the_workers \
     ignored_signals_stay_ignored caller_sees_the_signal each_signal_arrives_once children_clean_up_under_the_lock \
     slow_cleanup_keeps_the_lock signal_reaches_other_groups burst_hides_no_later_signal signal_to_every_process_arrives_once \
-    background_does_not_keep_the_lock stop_and_continue_reach_the_job sigstop_does_not_stop_the_renewal
+    child_of_a_killed_shell_keeps_the_lock background_does_not_keep_the_lock stop_and_continue_reach_the_job \
+    sigstop_does_not_stop_the_renewal

@@ -27,18 +27,20 @@ start_job() {
 
 bad_times_are_refused_before_the_wait() {
     at_nodes set taken other >/dev/null
-    expect 125 '--stop-time is 20000 ms, .* at most 19298 ms; raise --ttl' run --stop-time 20s taken true
+    expect 125 '--stop-time is 20000 ms, .* at most 19748 ms; raise --ttl' run --stop-time 20s taken true
     expect 125 'at most 0 ms' run --ttl 3s --node-timeout 2s --stop-time 1ms taken true
     expect 125 '--stop-time' run --stop-time=-1s taken true
     expect 125 '--stop-time' run --stop-time soon taken true
-    expect 0 '' run --stop-time 19298ms free true
+    expect 0 '' run --stop-time 19748ms free true
     expect 0 '' run --ttl 3s --node-timeout 2s --stop-time 0 free true
 }
 
 advice_is_not_for_cron() {
-    expect 0 '--stop-time 5s' run --help
-    expect 0 'shorter than --kill-after' run -v --stop-time 1s free true
-    expect 7 '' run --stop-time 1s free -c 'exit 7'
+    expect 0 'lock expires \(6s,' run --help
+    expect 0 'shorter than --kill-after' run -v --stop-time 1s --kill-after 5s free true
+    expect 0 '' run -v --stop-time 1s free true
+    ! grep -e --kill-after out || fail 'the default of --kill-after does not fit'
+    expect 7 '' run --stop-time 1s --kill-after 5s free -c 'exit 7'
     [[ ! -s out ]] || fail "cron would send mail: $(cat out)"
 }
 
