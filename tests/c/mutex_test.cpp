@@ -24,6 +24,14 @@ template <class Call>
     return {};
 }
 
+// A shutdown ends a wait that should not have lasted.
+[[nodiscard]] cxx11::Result thrown_by_lock(cxx11::Client& client) {
+    cxx11::Mutex mutex{client, "a", 2s};
+    auto thrown = std::async(std::launch::async, [&] { return thrown_by([&] { mutex.lock(); }); });
+    if (thrown.wait_for(patience) == std::future_status::timeout) client.shutdown();
+    return thrown.get();
+}
+
 TEST_F(CMutex, it_excludes_processes_and_threads) {
     cxx11::Mutex mutex{locks, "a", 60s};
     cxx11::Mutex other{rival, "a"};
@@ -122,6 +130,23 @@ TEST_F(CMutex, it_throws_for_a_wrong_password) {
         {{"host", server.socket_path()}, {"user", "a"}, {"password", "b"}}, Lines::add, &lines};
     cxx11::Mutex mutex{wrong, "a"};
     EXPECT_THAT(thrown_by([&] { mutex.lock(); }), Is(REDLOCK_LOGIN_REFUSED, "WRONGPASS"));
+}
+
+TEST_F(CMutex, it_throws_for_a_missing_database) {
+    cxx11::Client wrong{{{"host", server.socket_path()}, {"db", "99"}}, Lines::add, &lines};
+    EXPECT_THAT(thrown_by_lock(wrong), Is(REDLOCK_LOGIN_REFUSED, "DB index"));
+}
+
+TEST_F(CMutex, it_throws_for_a_missing_right) {
+    const auto thrown_without = [&](const std::string& user, const char* keys, const char* right) {
+        server.query({"ACL", "SETUSER", user, "on", ">secret", keys, "+@all", right});
+        cxx11::Client limited{
+            {{"host", server.socket_path()}, {"user", user}, {"password", "secret"}}, Lines::add, &lines};
+        return thrown_by_lock(limited);
+    };
+    EXPECT_THAT(thrown_without("no-scripts", "~*", "-@scripting"), Is(REDLOCK_LOGIN_REFUSED, "NOPERM"));
+    EXPECT_THAT(thrown_without("other-keys", "~redlock-*", "+set"), Is(REDLOCK_LOGIN_REFUSED, "NOPERM"));
+    EXPECT_THAT(thrown_without("no-set", "~*", "-set"), Is(REDLOCK_LOGIN_REFUSED, ""));  // in the script
 }
 
 }  // namespace
