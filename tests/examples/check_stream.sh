@@ -1,13 +1,14 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Checks which entries the reader of examples/stream accepts, and that no key is left:  check_stream.sh PROGRAM
+# Checks which entries the reader of examples/stream accepts, and which keys it leaves:  check_stream.sh PROGRAM
 # Starts its own redis-servers; set $REDIS_SERVER to use another binary.
 set -euo pipefail
 
 # shellcheck source=tests/support/script_parts.sh
 source "$(dirname -- "${BASH_SOURCE[0]}")/../support/script_parts.sh"
 
-has_only() { [[ $(query "$1" KEYS '*') == "$2" ]]; }
+# has_only <node> <key>: apart from the fencing counters.
+has_only() { [[ $(query "$1" KEYS '*' | grep -v ':redlock-fence$') == "$2" ]]; }
 
 start_servers node1 node2 node3
 nodes=$(uris_of node1 node2 node3)
@@ -26,7 +27,12 @@ accepted quick: order cancelled
 dropped quick: refund paid
 END
 
-# The counters expire after the example's fence_ttl.
 await 'keys are left on node1' has_only node1 foreign
 for node in node2 node3; do await "keys are left on $node" has_only "$node" ''; done
+for node in node1 node2 node3; do
+    while read -r counter; do
+        left=$(query "$node" TTL "$counter")
+        ((left > 0 && left < 1200)) || fail "$counter lives for $left s on $node"
+    done < <(query "$node" KEYS '*:redlock-fence' | grep .)
+done
 [[ $(query node1 GET foreign) == untouched ]] || fail 'a foreign key has changed'
