@@ -33,8 +33,8 @@ class Case(unittest.TestCase):
     def forget(self, how):
         self.world.faults.forget(self.world.host, how)
 
-    def holder(self, *names, **options):
-        client = self.world.client(**options)
+    def holder(self, *names):
+        client = self.world.client()
         for name in names:
             client.must("lock", name, "writer")
         client.must("connect", 3)  # the slowest node has answered too
@@ -100,12 +100,12 @@ class Exit(Case):
         self.assert_exit_frees(client)
 
     def test_after_silent_forgetting(self):
-        client = self.holder(*self.NAMES, close_timeout=1000)
+        client = self.holder(*self.NAMES)
         self.forget(SILENTLY)
         self.assert_exit_frees(client)
 
     def test_during_cut(self):
-        client = self.holder(*self.NAMES, close_timeout=1000)
+        client = self.holder(*self.NAMES)
         self.world.faults.cut(self.world.host, milliseconds=400)
         self.assert_exit_frees(client)
 
@@ -117,7 +117,7 @@ class Exit(Case):
         for name in names:
             client.must("lock", name, kind)
         time.sleep(1.1)  # the client asks for the nodes' time once a second
-        self.world.faults.cut(self.world.host, milliseconds=150)
+        self.world.faults.cut(self.world.host, milliseconds=1200)  # longer than Options::close_timeout
         client.exit()
         for name in names:
             self.assert_free(name, "permit" if kind == "permit" else "writer")
@@ -169,13 +169,12 @@ class Connect(Case):
 
     def test_rolling_restart_far_away_with_rare_calls(self):
         self.world.faults.delay(self.world.host, milliseconds=10)
-        clients = [self.world.client(), self.world.client(quorum_timeout=1000)]
+        client = self.world.client()
         for step, node in enumerate(self.world.nodes):
             time.sleep(4)  # idle for longer than Options::reconnect_max
             self.rival.must("connect", 3)
             node.kill()
-            for number, client in enumerate(clients):
-                self.assert_usable(client, f"job{step}.{number}")
+            self.assert_usable(client, f"job{step}")
             node.start()
 
 
@@ -186,19 +185,16 @@ class Pauses(Case):
         for client, count in zip(clients, counts):
             client.wait_for("unlock", count + 5)
 
-    def test_stalls_after_a_first_one(self):
+    def test_stalls_of_all_nodes(self):
         self.world.contest()
         clients = [self.world.client() for _ in range(10)]
         for client in clients:
             client.begin("cycle", ENDLESS, 200)
             time.sleep(0.2 / len(clients))  # even the shortest stall meets a call
-        self.stall_nodes(clients, 0.4)
-        excused = [len(client.failures()) for client in clients]
-        self.assertTrue(any(excused), "the first stall has met no call")
-        for seconds in (0.1, 0.2, 0.3) * 2:
+        for seconds in (0.4, *(0.1, 0.2, 0.3) * 2):
             self.stall_nodes(clients, seconds)
-        later = [failure for client, count in zip(clients, excused) for failure in client.failures()[count:]]
-        self.assertEqual(len(later), 0, later[:3])
+        failures = [failure for client in clients for failure in client.failures()]
+        self.assertEqual(len(failures), 0, failures[:3])
 
     def test_throttled_client(self):
         contender = self.world.contest()

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// A user of the library that clients.py controls. All times are in milliseconds.
+// A user of the default options that clients.py controls. All times are in milliseconds.
 //
-//   redlock_network_client NODES FILE_OF_HOLDS [quorum_timeout TIME] [close_timeout TIME]
+//   redlock_network_client NODES FILE_OF_HOLDS
 //
 // It reads one command per line, and prints "CALL ok" or "CALL MESSAGE" for each call. At the end of its
 // input, it leaves its locks to the destructors and exits.
@@ -63,8 +63,7 @@ Resources resources_of(const std::string& name, const std::string& kind) {
 
 class Client {
    public:
-    Client(const std::string& nodes, const Options& options, std::ostream& records)
-        : locks_{nodes, options}, records_{records} {}
+    Client(const std::string& nodes, std::ostream& records) : locks_{nodes}, records_{records} {}
 
     void obey(const std::string& line) {
         std::string command;
@@ -171,20 +170,9 @@ class Client {
 };
 
 void run(const std::vector<std::string>& arguments) {
-    Options options;
-    for (std::size_t i = 2; i < arguments.size(); i += 2) {
-        const milliseconds time{std::stoi(arguments.at(i + 1))};
-        if (arguments[i] == "quorum_timeout") {
-            options.quorum_timeout = time;
-        } else if (arguments[i] == "close_timeout") {
-            options.close_timeout = time;
-        } else {
-            throw std::invalid_argument{"unknown option: " + arguments[i]};
-        }
-    }
     std::ofstream records{arguments.at(1), std::ios::app};
     records.exceptions(std::ios::failbit | std::ios::badbit);
-    Client client{arguments.at(0), options, records};
+    Client client{arguments.at(0), records};
     for (std::string line; std::getline(std::cin, line);) client.obey(line);
 }
 

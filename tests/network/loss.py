@@ -8,25 +8,24 @@ import sys
 from world import World
 
 ROWS = list(itertools.product((0.1, 1, 5), (3, 2)))  # the loss in percent, and the nodes that are up
-COLUMNS = {"default options": {}, "`quorum_timeout = 1s`": {"quorum_timeout": 1000}}
 FAILED_PERCENT_MAX = 0.5
 JUDGED_LOSS_PERCENT_MAX = 1
 
 CLIENTS = 4
-CYCLES = 800  # of three calls. With default options, each client's first late quorum fails a call
+CYCLES = 800  # of three calls
 INTERVAL_MS = 100
 DURATION_S_MAX = 600
 
 
 class Cell:
-    def __init__(self, world, loss, nodes_up, column):
+    def __init__(self, world, loss, nodes_up):
         self._world = world
         self._loss = loss
-        self._name = f"{loss} % loss, {nodes_up} nodes up, {column}"
+        self._name = f"{loss} % loss, {nodes_up} nodes up"
         for node in world.nodes[nodes_up:]:
             node.kill()
-        world.contest(**COLUMNS[column])
-        self._clients = [world.client(**COLUMNS[column]) for _ in range(CLIENTS)]
+        world.contest()
+        self._clients = [world.client() for _ in range(CLIENTS)]
 
     def begin(self):
         self._world.faults.lose(self._world.host, self._loss)
@@ -53,15 +52,15 @@ def print_row(*texts):
 def main():
     problems = []
     with contextlib.ExitStack() as worlds:
-        table = {row: [Cell(worlds.enter_context(World()), *row, column) for column in COLUMNS] for row in ROWS}
-        for cell in itertools.chain(*table.values()):
+        table = {row: Cell(worlds.enter_context(World()), *row) for row in ROWS}
+        for cell in table.values():
             cell.begin()
-        print_row("loss each way", "nodes up", *COLUMNS)
-        print_row(*["---:"] * (2 + len(COLUMNS)))
-        for (loss, nodes_up), cells in table.items():
-            texts, found = zip(*(cell.finish() for cell in cells))
-            print_row(f"{loss} %", f"{nodes_up} of 3", *texts)
-            problems.extend(itertools.chain(*found))
+        print_row("loss each way", "nodes up", "failed calls")
+        print_row(*["---:"] * 3)
+        for (loss, nodes_up), cell in table.items():
+            text, found = cell.finish()
+            print_row(f"{loss} %", f"{nodes_up} of 3", text)
+            problems.extend(found)
     for problem in problems:
         print("FAIL:", problem, file=sys.stderr)
     return 1 if problems else 0

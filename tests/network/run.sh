@@ -38,7 +38,7 @@ case ${1:-}:$# in
 probe:1) probe ;;
 cases:[2-9] | loss:2)
     probe
-    # Default options give a node 50 ms, so other work on this machine must not come first.
+    # The cases depend on timing, so other work on this machine must not come first.
     REDLOCK_BUILD=$2 isolated nice -n -15 python3 -B "$(dirname -- "${BASH_SOURCE[0]}")/$1.py" "${@:3}"
     ;;
 *)

@@ -2,7 +2,6 @@
 """What a case runs in: three nodes, a host that suffers the faults, a healthy one for rivals, and the referee."""
 
 import contextlib
-import itertools
 import os
 import pathlib
 import subprocess
@@ -29,19 +28,18 @@ class World(contextlib.ExitStack):
         self._healthy_host = router.add_host()
         self._uris = ",".join(f"redis://{node.host.address}" for node in self.nodes)
 
-    def client(self, host=None, connected=True, **options):
-        client = self._start(host or self.host, BUILD / "tests/network/redlock_network_client", self._uris, self._holds,
-                             *itertools.chain(*options.items()))
+    def client(self, host=None, connected=True):
+        client = self._start(host or self.host, BUILD / "tests/network/redlock_network_client", self._uris, self._holds)
         if connected:
             client.must("connect", sum(node.process.poll() is None for node in self.nodes))
         return client
 
     def rival(self):
-        return self.client(self._healthy_host, quorum_timeout=1000)
+        return self.client(self._healthy_host)
 
-    def contest(self, **options):
+    def contest(self):
         """Lets a client and a rival fight over one lock until the end. Returns the client."""
-        client = self.client(**options)
+        client = self.client()
         for contender in client, self.rival():
             contender.begin("contend", "prize")
             contender.wait_for("contend")
