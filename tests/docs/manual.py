@@ -8,7 +8,7 @@
 - No page names a commit, a seed, a rule or a test.
 - Only the page on upgrading says since when something exists.
 - The reference has every option, finding and event of the headers, and the page on monitoring has every alert.
-- A page, or a section of the README, that names a setting's variable says that the plain constructor reads none.
+- The manual says once that the plain constructor reads no variable.
 - A paragraph that says that no call throws names Mutex, whose lock() does.
 - Every page that the code names by its path exists.
 """
@@ -28,13 +28,14 @@ INDEX = "docs/README.md"
 INTERNALS_INDEX = "docs/internals/README.md"
 UPGRADING = "docs/reference/upgrading.md"
 ALERTS, ALERTS_PAGE = "examples/metrics/rules.yml", "docs/operate/monitoring.md"
-VARIABLES_PAGE = "docs/reference/command.md"
+VARIABLES_PAGE = "docs/guide/production.md"
 READS_NO_VARIABLE = re.compile(r"constructor[^.]*\sreads\s+(no\s+variable|none)")
 
 DEVELOPERS_ONLY = re.compile(r"\b(?=\d*[a-f])(?=[a-f]*\d)[0-9a-f]{7}\b|--seed \d|\bR\d+\b|\b[A-Z]\w+\.\w+(?:_\w+){3,}")
 
 # page, header, the start of the declaration, and the pattern of the names in it
 FIELD = r"^    [^/\n]*[\w>] (\w+)(?:\{.*\}| = .*);$"
+INTERNAL_FIELDS = {"made_by"}
 LISTS = (
     ("options.md", "options.hpp", "struct Options {", FIELD),
     ("options.md", "options.hpp", "struct LockOptions {", FIELD),
@@ -113,7 +114,7 @@ def false_promises(texts):
 def missing_names(texts):
     for page, header, start, pattern in LISTS:
         declaration = re.split(r"\n *};", texts[check.HEADERS + header].partition(start)[2])[0]
-        names = re.findall(pattern, declaration, re.MULTILINE)
+        names = [name for name in re.findall(pattern, declaration, re.MULTILINE) if name not in INTERNAL_FIELDS]
         if not names:
             yield f"{header}: no names after '{start}'"
         path = "docs/reference/" + page
@@ -127,16 +128,13 @@ def missing_alerts(texts):
     yield from (f"{ALERTS_PAGE} and {ALERTS} disagree on {name}" for name in sorted({*alerts} ^ {*rows}))
 
 
-def unexplained_variables(texts):
-    table = texts[VARIABLES_PAGE].partition("\n## Variables\n")[2].partition("\n## ")[0]
-    variables = set(re.findall(r"REDLOCK_\w+", table))
-    if not variables:
-        yield f"{VARIABLES_PAGE} lists no variables"
-    sections = [("README.md", section) for section in texts["README.md"].split("\n## ")]
-    for path, text in [*sections, *pages_of(texts).items()]:
-        named = variables.intersection(re.findall(r"REDLOCK_\w+", text))
-        if named and not READS_NO_VARIABLE.search(text):
-            yield f"{path} names {min(named)}, but does not say there that the plain constructor reads no variable"
+def misplaced_variables(texts):
+    for path, text in {"README.md": texts["README.md"], **pages_of(texts)}.items():
+        count = len(READS_NO_VARIABLE.findall(text))
+        if path == VARIABLES_PAGE and count == 0:
+            yield f"{path} does not say that the plain constructor reads no variable"
+        elif count > (1 if path == VARIABLES_PAGE else 0):
+            yield f"{path} repeats which constructor reads the variables; link to {VARIABLES_PAGE}"
 
 
 def missing_pages(texts):
@@ -147,7 +145,7 @@ def missing_pages(texts):
 
 
 def problems_of(texts):
-    return [*wrong_pages(texts), *missing_names(texts), *missing_alerts(texts), *unexplained_variables(texts),
+    return [*wrong_pages(texts), *missing_names(texts), *missing_alerts(texts), *misplaced_variables(texts),
             *missing_pages(texts), *unlisted_internals(texts), *long_program(texts), *false_promises(texts)]
 
 

@@ -52,11 +52,10 @@ class Notices(unittest.TestCase):
                                  ("events.hpp", "void on_lost(", "void on_novel(")):
             self.notices("novel", "include/redlock/" + header, old, new)
 
-    def test_a_variable_without_the_warning(self):
-        self.notices(f"{PAGE} names REDLOCK_QUARANTINE", PAGE, "## Limits", "Set `REDLOCK_QUARANTINE`.\n## Limits")
-        self.notices("README.md names REDLOCK_CA", "README.md", "## Limits", "## Limits\nSet `REDLOCK_CA`.")
-        self.notices("quarantine.md names", "docs/operate/quarantine.md", "reads no variable", "is short")
-        self.notices("lists no variables", manual.VARIABLES_PAGE, "## Variables", "## Environment")
+    def test_who_reads_the_variables_is_not_said_exactly_once(self):
+        for path in PAGE, "README.md", manual.VARIABLES_PAGE:
+            self.notices(f"{path} repeats which", path, "## Limits", "The plain constructor reads none.\n## Limits")
+        self.notices("production.md does not say", manual.VARIABLES_PAGE, "reads no variable", "is short")
 
     def test_a_path_that_leads_nowhere(self):
         self.notices("there is no docs/gone.md", "tools/command/redlock.1", "docs/reference/command.md", "docs/gone.md")
