@@ -16,7 +16,7 @@ TEST_P(Basics, acquire_extend_and_release) {
     auto lock = locks.try_lock("orders/42", 60s);
     ASSERT_TRUE(lock) << lock.error().message();
     EXPECT_EQ(lock->resource(), "orders/42");
-    EXPECT_EQ(lock->token().str().size(), 40U);
+    EXPECT_EQ(lock->token().str().size(), locks.options().owner.size() + 41);
     EXPECT_GT(lock->remaining(), 50s);
     EXPECT_TRUE(eventually(patience, [&] { return cluster.count_holding("orders/42") == GetParam(); }));
     for (const auto& value : cluster.values("orders/42")) EXPECT_EQ(value, lock->token().str());

@@ -516,10 +516,10 @@ TEST_F(CheckedClocks, A_wrong_clock_is_found) {
                 HasSubstr("its wall clock is -90.0 s from that of most nodes"))
         << report;
     EXPECT_EQ(report.findings.size(), 1U) << report;
-    for (auto& node : *nodes) shift_clock(node, 1h);
+    for (auto& node : *nodes) shift_clock(node, 2min);
     const CheckReport ours = check_of(nodes->uris());
     EXPECT_THAT(found(ours, Code::clock_offset, std::nullopt).what,
-                HasSubstr("the wall clock of this machine is -3600.0 s"))
+                HasSubstr("the wall clock of this machine is -120.0 s"))
         << ours;
     EXPECT_EQ(ours.findings.size(), 1U) << ours;
 }

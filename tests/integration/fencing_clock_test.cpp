@@ -109,7 +109,7 @@ TEST_F(Clocks, a_jump_back_only_makes_waiters_wait) {
 // The counters have a ttl too. If a jump expires a counter, the clients' clocks give the lower bound for the
 // next token.
 TEST_F(Clocks, a_jump_past_fence_ttl_forgets_the_counters_and_the_tokens_still_grow) {
-    Watched client{nodes->uris()};
+    Watched client{nodes->uris(), without_clock_check()};
     std::uint64_t last = 0;
     for (int i = 1; i <= 5; ++i) {
         auto lock = client.locks.lock("name", {.ttl = 30s, .wait = 5s});
@@ -122,15 +122,15 @@ TEST_F(Clocks, a_jump_past_fence_ttl_forgets_the_counters_and_the_tokens_still_g
             return nodes->count_holding("name") + nodes->count_holding(core::fence_key("name")) == 0;
         }));
     }
-    Watched other{nodes->uris()};
+    Watched other{nodes->uris(), without_clock_check()};
     const auto lock = other.locks.lock("name", {.ttl = 30s, .wait = 5s});
     ASSERT_TRUE(lock) << lock.error().message();
     EXPECT_GT(lock->fencing_token(), last);
 }
 
 TEST_F(Clocks, whatever_the_clocks_do_the_tokens_grow) {
-    Watched honest{nodes->uris()};
-    Watched ahead{nodes->uris(), fencing_options(), 7min};
+    Watched honest{nodes->uris(), without_clock_check()};
+    Watched ahead{nodes->uris(), without_clock_check(), 7min};
     const std::vector<std::chrono::microseconds> errors{0s, 1min, -1min, 1h, -1h, 23h};
     std::uint64_t last = 0;
     for (std::size_t i = 0; i < 60; ++i) {

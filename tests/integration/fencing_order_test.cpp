@@ -166,7 +166,7 @@ TEST_F(FencingOrder, any_next_quorum_gives_a_larger_token_in_one_round_trip) {
         }
         ASSERT_TRUE(nothing_left(nodes));
         nodes[absent].kill();
-        Watched slow{nodes.uris(), fencing_options(), -10min};
+        Watched slow{nodes.uris(), fencing_options(), -4min};
         const auto next = slow.locks.try_lock("name", 10s);
         ASSERT_TRUE(next) << next.error().message();
         EXPECT_GT(token_of(next), first) << "without node " << absent;
@@ -307,7 +307,7 @@ TEST_F(FencingOrder, an_extension_keeps_the_token_and_renews_the_counters) {
 // --- the cap on proposals ----------------------------------------------------------------------------------
 
 TEST_F(FencingOrder, a_wildly_wrong_clock_cannot_use_up_the_token_range) {
-    Watched wild{nodes.uris(), fencing_options(), 24h * 36'500};
+    Watched wild{nodes.uris(), without_clock_check(), 24h * 36'500};
     const std::int64_t before = time_us(nodes[0]);
     std::int64_t spent = 0;
     {
@@ -326,7 +326,7 @@ TEST_F(FencingOrder, a_wildly_wrong_clock_cannot_use_up_the_token_range) {
 }
 
 TEST_F(FencingOrder, a_counter_just_below_the_cap_is_overtaken_and_one_above_it_grows_by_one) {
-    Watched wild{nodes.uris(), fencing_options(), 24h * 365};
+    Watched wild{nodes.uris(), without_clock_check(), 24h * 365};
     const std::int64_t below = time_us(nodes[0]) + day_us - 2'000'000;
     for (auto& node : nodes) set_counter(node, below);
     {
@@ -338,14 +338,14 @@ TEST_F(FencingOrder, a_counter_just_below_the_cap_is_overtaken_and_one_above_it_
     ASSERT_TRUE(nothing_left(nodes));
     const std::int64_t above = time_us(nodes[0]) + day_us + hour_us;
     for (auto& node : nodes) set_counter(node, above);
-    Watched again{nodes.uris(), fencing_options(), 24h * 365};
+    Watched again{nodes.uris(), without_clock_check(), 24h * 365};
     const auto lock = again.locks.try_lock("name", 10s);
     ASSERT_TRUE(lock) << lock.error().message();
     EXPECT_EQ(token_of(lock), above + 1);
 }
 
 TEST_F(FencingOrder, a_clock_before_1970_works) {
-    Watched client{nodes.uris(), fencing_options(), -24h * 36'500};
+    Watched client{nodes.uris(), without_clock_check(), -24h * 36'500};
     std::int64_t last = 0;
     for (int i = 0; i < 5; ++i) {
         const auto lock = client.locks.lock("name", {.ttl = 10s, .wait = 5s});
@@ -372,13 +372,13 @@ TEST_F(FencingOrder, counters_wiped_on_any_one_node_cost_at_most_a_round_trip) {
     }
 }
 
-// The documented limit, and how a quarantine avoids it. A client whose clock is an hour ahead got its token
+// The documented limit, and how a quarantine avoids it. A client whose clock is 4 min ahead got its token
 // from nodes 0 and 1; then node 0 forgets it, and node 1 is down.
 TEST_F(FencingOrder, a_node_that_forgot_a_fast_clients_token_must_not_vote) {
     nodes[2].kill();
     std::int64_t first = 0;
     {
-        Watched fast{nodes.uris(), fencing_options(), 1h};
+        Watched fast{nodes.uris(), fencing_options(), 4min};
         first = token_of(fast.locks.try_lock("name", 10s));
     }
     ASSERT_GT(first, 0);

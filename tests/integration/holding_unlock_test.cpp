@@ -160,7 +160,7 @@ TEST(HoldingUnlock, All_leases_are_renewed_by_one_thread) {
     };
     const auto before = threads_of_this_process();
     for (int i = 0; i < 100; ++i) hold();
-    EXPECT_LE(threads_of_this_process(), before + 1);
+    EXPECT_LE(threads_of_this_process(), before + 2) << "the other thread writes the log";
     const auto since = LeaseClock::now();
     for (const Lock& lock : held) EXPECT_TRUE(is_renewed(lock, since));
 }

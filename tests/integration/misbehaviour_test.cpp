@@ -178,9 +178,11 @@ TEST(Misbehaviour, R22_a_node_that_hangs_up_is_not_called_again_before_the_backo
 }
 
 // Some other libraries never reconnect, or print a line for each operation.
-TEST(Misbehaviour, the_library_prints_nothing) {
+TEST(Misbehaviour, the_library_prints_nothing_without_an_observer) {
     Cluster good{2};
-    Redlock locks{{good[0].uri(), good[1].uri(), dead_unix_uri()}, patient()};
+    Options options = patient();
+    options.observer = nullptr;
+    Redlock locks{{good[0].uri(), good[1].uri(), dead_unix_uri()}, options};
     ::testing::internal::CaptureStdout();
     ::testing::internal::CaptureStderr();
     const bool is_locked = got(locks.try_lock("name", 60s));

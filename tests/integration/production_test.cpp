@@ -56,8 +56,8 @@ class Production : public ::testing::Test {
     TemporaryDirectory files_;
 };
 
-TEST_F(Production, options_are_the_recommended_ones) {
-    for (const Options& options : {production_options(), settings_with({}).options}) {
+TEST_F(Production, has_the_default_options) {
+    for (const Options& options : {Options{}, production_options(), settings_with({}).options}) {
         EXPECT_EQ(options.quorum_timeout, 1s);
         EXPECT_EQ(options.close_timeout, 1s);
         EXPECT_EQ(options.fence_ttl, 10min);
@@ -67,12 +67,11 @@ TEST_F(Production, options_are_the_recommended_ones) {
         EXPECT_FALSE(options.credentials);
         EXPECT_TRUE(options.watch_idle);
     }
-    EXPECT_FALSE(Options{}.watch_idle);
 }
 
-// A daemon may close standard error at any time, and a node's socket then gets its number.
+// A daemon may close standard error at any time, and one of its sockets then gets that number.
 TEST_F(Production, logs_to_standard_error_but_not_to_a_descriptor_that_has_its_number) {
-    const auto log = production_options().observer;
+    const auto log = Options{}.observer;
     const FileDescriptor saved{::dup(STDERR_FILENO)};
     const FileDescriptor file{::open(write("log", "").c_str(), O_WRONLY | O_CLOEXEC)};
     MisuseEvent event;
@@ -169,6 +168,47 @@ TEST_F(Production, names_a_bad_variable_and_never_a_secret) {
         EXPECT_THAT(text, ::testing::StartsWith("redlock: "));
         EXPECT_THAT(text, ::testing::HasSubstr(name));
         EXPECT_THAT(text, ::testing::Not(::testing::ContainsRegex("hunter2|Options::|--"))) << name;
+    }
+}
+
+TEST_F(Production, refuses_a_unit_without_a_number) {
+    for (const char* name : {"REDLOCK_QUARANTINE", "REDLOCK_FENCE_TTL"}) {
+        for (const char* unit : {"s", " MS", "hours", "\"m\""})
+            EXPECT_THAT(refusal_of({{name, unit}}), ::testing::HasSubstr("has a unit, but no number"))
+                << unit;
+    }
+}
+
+TEST_F(Production, refuses_a_quarantine_that_may_be_in_milliseconds) {
+    for (const char* time : {"1000", "30000", "30000.0", "30_000", "+30000 ", "3e4"}) {
+        EXPECT_THAT(refusal_of({{"REDLOCK_QUARANTINE", time}}), ::testing::HasSubstr("needs a unit")) << time;
+    }
+    EXPECT_EQ(settings_with({{"REDLOCK_QUARANTINE", "999"}}).options.restart_quarantine, 999s);
+    EXPECT_EQ(settings_with({{"REDLOCK_QUARANTINE", "30000ms"}}).options.restart_quarantine, 30s);
+}
+
+TEST_F(Production, refuses_a_host_without_a_db_if_the_environment_names_another_database_there) {
+    const auto is_refused = [](const Values& environment, const Values& entries) {
+        const Variables variables{environment};
+        try {
+            static_cast<void>(Settings::from(entries));
+        } catch (const std::invalid_argument& error) {
+            return std::string_view{error.what()}.contains("names database 3");
+        }
+        return false;
+    };
+    const Values third{{"REDLOCK_NODES", "redis://a/3,redis://127.0.0.1:7000/3,unix:///s?db=3"}};
+    for (const char* host : {"a", "A:6379", "localhost:7000", "/s"})
+        EXPECT_TRUE(is_refused(third, {{"host", host}})) << host;
+    EXPECT_TRUE(is_refused({{"REDLOCK_NODES_FILE", write("nodes", "redis://a/3\n")}}, {{"host", "a"}}));
+
+    for (const char* host : {"b", "a:7000", "localhost"})
+        EXPECT_FALSE(is_refused(third, {{"host", host}})) << host;
+    EXPECT_FALSE(is_refused(third, {{"host", "a"}, {"db", "0"}}));
+    EXPECT_FALSE(is_refused(third, {{"host", "a"}, {"environment", "no"}}));
+    for (const char* nodes : {"redis://a", "redis://a/0", "no list"}) {
+        const Variables variables{{{"REDLOCK_NODES", nodes}}};
+        EXPECT_NO_THROW(static_cast<void>(Settings::from({{"host", "a"}}))) << nodes;
     }
 }
 

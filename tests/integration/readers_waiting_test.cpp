@@ -301,7 +301,7 @@ TEST_F(SharedMutexes, R48_keep_readers_and_writers_of_all_threads_apart) {
 
 TEST_F(SharedMutexes, a_reader_whose_lease_has_expired_still_keeps_local_writers_out) {
     auto locks = connect_to(cluster);  // `a` would not repeat an attempt that a stall has failed
-    SharedMutex mutex{locks, "name", {.ttl = 1s}};
+    SharedMutex mutex{locks, "name", {.ttl = 1s, .renew_limit = 1s}};
     const std::shared_lock reader{mutex};
     ASSERT_TRUE(eventually(patience, [&] { return !mutex.held().owns_lock(); }));
     ASSERT_TRUE(is_clean(cluster));

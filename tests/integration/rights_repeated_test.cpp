@@ -110,7 +110,7 @@ TEST(RefusedToOneUser, R25_a_node_votes_again_once_INFO_is_allowed) {
 
 // The login asks for two INFO sections at once. Redis 6 cannot take away a single subcommand.
 INSTANTIATE_TEST_SUITE_P(Kinds, RefusedOnce,
-                         ::testing::Values(Denied{"", {}}, Denied{"-info", {{"info", 2}}},
+                         ::testing::Values(Denied{"", {}}, Denied{"-info", {{"info", 4}}},
                                            Denied{"-client +client|setname +client|kill", {{"client|id", 1}}},
                                            Denied{"-client +client|id +client|kill", {{"client|setname", 1}}},
                                            Denied{"-client +client|id +client|setname", {{"client|kill", 1}}},
@@ -118,7 +118,7 @@ INSTANTIATE_TEST_SUITE_P(Kinds, RefusedOnce,
                                            Denied{"-evalsha", {{"evalsha", 1}}},
                                            Denied{"-subscribe", {{"subscribe", 1}}},
                                            Denied{"-info -client -script -evalsha -subscribe -@pubsub",
-                                                  {{"info", 2},
+                                                  {{"info", 4},
                                                    {"client|id", 1},
                                                    {"client|setname", 1},
                                                    {"script|load", 1},

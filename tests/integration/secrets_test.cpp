@@ -183,6 +183,7 @@ TEST(Secrets, R31_that_a_server_echoes_in_its_errors_are_not_revealed) {
                 });
                 Options options = brisk();
                 options.node_timeout = options.connect_timeout = 100ms;
+                options.owner.clear();
                 std::string uri = node.uri() + "?db=1";
                 if (by_callable) {
                     options.credentials = [](const Endpoint&) { return Credentials{username, password}; };

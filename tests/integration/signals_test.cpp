@@ -15,6 +15,7 @@
 #include <chrono>
 #include <cstdlib>
 #include <future>
+#include <stdexcept>
 #include <stop_token>
 #include <system_error>
 #include <thread>
@@ -59,7 +60,7 @@ TEST(StopOnSignals, fires_on_each_signal_although_a_thread_has_started_before) {
 
 TEST(StopOnSignals, gives_all_callers_one_token) {
     in_own_process([] {
-        auto other = std::async(std::launch::async, stop_on_signals);
+        auto other = std::async(std::launch::async, [] { return stop_on_signals(); });
         const std::stop_token stop = stop_on_signals();
         EXPECT_TRUE(other.get() == stop);
         EXPECT_TRUE(fires_on(SIGTERM, stop));
@@ -148,7 +149,31 @@ TEST(StopOnSignals, calls_both_kinds_of_earlier_handlers) {
     });
 }
 
-TEST(StopOnSignals, a_signal_ends_the_process_only_after_a_second_even_if_a_callback_hangs) {
+TEST(StopOnSignals, a_repeated_SIGTERM_and_one_SIGINT_leave_the_process_alone) {
+    in_own_process([] {
+        EXPECT_TRUE(fires_on(SIGTERM, stop_on_signals()));
+        EXPECT_FALSE(eventually(1200ms, [] { return ::raise(SIGTERM) != 0; }));
+        EXPECT_EQ(::raise(SIGINT), 0);
+    });
+}
+
+TEST(StopOnSignals, takes_a_list_and_a_later_call_adds_to_it) {
+    in_own_process([] {
+        static_cast<void>(std::signal(SIGHUP, SIG_DFL));
+        const std::stop_token stop = stop_on_signals({SIGUSR1});
+        EXPECT_EQ(std::signal(SIGTERM, SIG_DFL), SIG_DFL);
+        EXPECT_EQ(stop_on_signals({SIGUSR1, SIGHUP}), stop);
+        EXPECT_TRUE(fires_on(SIGHUP, stop));
+    });
+}
+
+TEST(StopOnSignals, refuses_a_signal_that_it_cannot_handle) {
+    for (const int signal : {0, -1, NSIG, SIGKILL, SIGSEGV})
+        EXPECT_THROW(static_cast<void>(stop_on_signals({SIGTERM, signal})), std::invalid_argument) << signal;
+    EXPECT_THROW(static_cast<void>(stop_on_signals({})), std::invalid_argument);
+}
+
+TEST(StopOnSignals, a_second_SIGINT_ends_the_process_only_after_a_second_even_if_a_callback_hangs) {
     const auto began = std::chrono::steady_clock::now();
     in_own_process(
         [] {

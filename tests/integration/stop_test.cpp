@@ -152,13 +152,14 @@ TEST_F(TimeToStop, a_leader_that_is_cut_off_gets_its_stop_time) {
     });
 }
 
-TEST_F(TimeToStop, a_leader_without_a_stop_time_works_until_its_lock_expires) {
-    lead_once({.ttl = 1500ms, .term = 1h}, [&](const Lock& lock, const std::stop_token& end) {
-        cluster_.pause_first(2);
-        EXPECT_TRUE(fires(end));
-        EXPECT_FALSE(lock.owns_lock());
-        cluster_.resume_all();
-    });
+TEST_F(TimeToStop, a_leader_with_a_stop_time_of_0_works_until_its_lock_expires) {
+    lead_once({.ttl = 1500ms, .term = 1h, .stop_time = 0s},
+              [&](const Lock& lock, const std::stop_token& end) {
+                  cluster_.pause_first(2);
+                  EXPECT_TRUE(fires(end));
+                  EXPECT_FALSE(lock.owns_lock());
+                  cluster_.resume_all();
+              });
 }
 
 TEST_F(TimeToStop, a_term_ends_in_order_and_is_no_loss) {

@@ -185,7 +185,7 @@ TEST(Threads, library_threads_receive_no_process_signals) {
             EXPECT_NE(blocked & (1ULL << (number - 1)), 0U) << number;
         }
     }
-    EXPECT_EQ(ours, 1U) << "the renewer must be the library's only thread";
+    EXPECT_EQ(ours, 2U) << "the library has one thread for renewals, and one for the log";
 }
 
 }  // namespace

@@ -74,7 +74,7 @@ TEST_F(WillOnDisk, R70_no_call_returns_a_lock_that_has_expired_during_a_freeze) 
 }
 
 TEST_F(WillOnDisk, R70_a_mutex_that_has_expired_during_a_freeze_waits_for_the_rival) {
-    Mutex mutex{*covered_, "name", {.ttl = 2s}};
+    Mutex mutex{*covered_, "name", {.ttl = 2s, .renew_limit = 2s}};
     std::future<std::uint64_t> entered;
     std::optional<Volume::Freeze> freeze{disk_};
     entered = in_background([&] {
