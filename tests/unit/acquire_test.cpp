@@ -143,7 +143,7 @@ TEST(Acquire, R5_an_attempt_has_one_deadline_not_one_per_node) {
     const auto lock = locks.try_lock("name", 10s);
     ASSERT_FALSE(lock);
     EXPECT_EQ(lock.error().code(), errc::unreachable);
-    EXPECT_EQ(world.clock.now() - before, Options{}.node_timeout);
+    EXPECT_EQ(world.clock.now() - before, 1s);
     for (const NodeReport& node : lock.error().nodes()) EXPECT_EQ(node.vote, Vote::timeout);
 }
 

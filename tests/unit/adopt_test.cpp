@@ -74,7 +74,7 @@ TEST(Adopt, adopting_by_token_gets_a_new_fencing_token) {
     const std::uint64_t former = locks.try_lock("name", 10s)->fencing_token();
     world.let_arrive();
     leave_on(world, 3);  // as a client without fencing would
-    world.clock.set_wall_us(0);
+    world.clock.set_wall_us(wall_us_at_zero - 4min / 1us);
     auto lock = locks.adopt("name", passed_on, 20s);
     ASSERT_TRUE(lock) << lock.error().message();
     EXPECT_GT(lock->fencing_token(), former);
@@ -270,16 +270,19 @@ TEST(Adopt, R10_a_shortened_lock_is_handed_over_without_its_fencing_token) {
     EXPECT_GT(next->fencing_token(), former);
 }
 
-TEST(Adopt, R10_a_shortened_lock_is_not_handed_over_without_fencing) {
+TEST(Adopt, R75_without_fencing_a_late_shortening_does_not_cut_the_keys_of_the_adopter) {
     World world{3};
     auto locks = connected_to(world);
-    auto lock = locks.try_lock("name", 60s);
-    ASSERT_TRUE(lock);
-    ASSERT_TRUE(lock->extend(60s));
-    ASSERT_TRUE(lock->extend(1s));
-    EXPECT_FALSE(lock->detach());
-    EXPECT_TRUE(lock->owns_lock());
-    EXPECT_TRUE(lock->unlock());
+    auto lock = locks.try_lock("name", 60s).value();
+    ASSERT_TRUE(lock.extend(1s));
+    EXPECT_LE(lock.remaining(), 1s);
+    const std::vector<Handed> shortenings = world.handed("extend");
+    const auto adopted = locks.adopt(lock.detach(), 60s);
+    ASSERT_TRUE(adopted) << adopted.error().message();
+    world.let_arrive();
+    for (const Handed& each : shortenings) world.execute(each.node, each.request);
+    world.clock.advance(55s);
+    EXPECT_EQ(world.count_holding("name"), 3U);
 }
 
 TEST(Adopt, a_fencing_token_that_lua_cannot_count_is_refused) {

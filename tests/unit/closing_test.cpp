@@ -25,7 +25,7 @@ struct Closing {
     explicit Closing(std::uint32_t backlog = Options{}.backlog) {
         Options options = plain_options();
         options.backlog = backlog;
-        options.node_timeout = one_timeout;
+        options.close_timeout = options.node_timeout = one_timeout;
         locks.emplace(connected_to(world, options));
     }
     void hang() {

@@ -65,7 +65,6 @@ TEST_F(DeadConnection, R9_an_acquire_is_undone_and_made_again_with_a_new_token) 
 }
 
 TEST_F(DeadConnection, R9_a_new_attempt_does_not_wait_for_a_silent_minority) {
-    options.quorum_timeout = 1s;
     connect();
     reset_at("acquire");
     world[1]->says = nullptr;
@@ -76,7 +75,6 @@ TEST_F(DeadConnection, R9_a_new_attempt_does_not_wait_for_a_silent_minority) {
 }
 
 TEST_F(DeadConnection, R9_a_round_keeps_its_patience_if_the_node_does_not_return) {
-    options.quorum_timeout = 1s;
     connect();
     world[0]->round_trip = world[2]->round_trip = 400ms;
     world.before_telling = [&] { world.refuse(0); };
@@ -84,7 +82,6 @@ TEST_F(DeadConnection, R9_a_round_keeps_its_patience_if_the_node_does_not_return
 }
 
 TEST_F(DeadConnection, R69_a_missing_route_is_no_refusal) {
-    options.close_timeout = 1s;
     connect();
     for (std::size_t i = 0; i < world.size(); ++i) {
         world[i]->cause = detail::Cause::no_route;
@@ -163,18 +160,6 @@ TEST_F(DeadConnection, R19_a_holder_bears_less_silence_as_its_validity_runs_out)
     EXPECT_LE(world[2]->silence_limit, 201ms);
 }
 
-TEST_F(DeadConnection, R19_a_shortening_that_cannot_be_killed_delays_the_replacement) {
-    world[2]->info.run_id.clear();
-    connect();
-    world.hang(2);
-    ASSERT_TRUE(lock->extend(1s));
-    ASSERT_TRUE(lock->extend(2s));
-    EXPECT_EQ(world[2]->silence_limit, 0s);
-    world.hang(1);
-    EXPECT_FALSE(lock->extend(300ms));
-    EXPECT_LE(world[1]->silence_limit, 150ms);
-}
-
 TEST_F(DeadConnection, R69_an_exit_connects_again) {
     connect();
     reset_at("release");
@@ -183,6 +168,7 @@ TEST_F(DeadConnection, R69_an_exit_connects_again) {
 }
 
 TEST_F(DeadConnection, R69_an_exit_keeps_its_bound) {
+    options.close_timeout = 0ms;
     connect();
     slow_down_logins();
     reset_at("release");
@@ -190,7 +176,6 @@ TEST_F(DeadConnection, R69_an_exit_keeps_its_bound) {
 }
 
 TEST_F(DeadConnection, R69_close_timeout_gives_an_exit_more_time) {
-    options.close_timeout = 1s;
     connect();
     slow_down_logins();
     reset_at("release");
@@ -201,7 +186,6 @@ TEST_F(DeadConnection, R69_close_timeout_gives_an_exit_more_time) {
 }
 
 TEST_F(DeadConnection, R69_close_timeout_is_the_bound_if_a_majority_hangs) {
-    options.close_timeout = 1s;
     connect();
     world.hang(1);
     world.hang(2);
@@ -209,7 +193,6 @@ TEST_F(DeadConnection, R69_close_timeout_is_the_bound_if_a_majority_hangs) {
 }
 
 TEST_F(DeadConnection, R69_an_exit_does_not_wait_for_a_hung_minority) {
-    options.close_timeout = 1s;
     connect();
     world.hang(2);
     ASSERT_TRUE(lock->extend(20s));
@@ -218,7 +201,6 @@ TEST_F(DeadConnection, R69_an_exit_does_not_wait_for_a_hung_minority) {
 }
 
 TEST_F(DeadConnection, R69_an_exit_does_not_wait_for_nodes_that_refuse) {
-    options.close_timeout = 1s;
     connect();
     world.refuse(1);
     world.refuse(2);

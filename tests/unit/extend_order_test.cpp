@@ -17,16 +17,16 @@ using Extending = HandDriven::StartedPtr<Result<void>>;
 
 Nanoseconds lasting(std::chrono::milliseconds ttl) { return ttl - detail::drift_of(ttl, Options{}); }
 
-Options timing_out_after(std::chrono::milliseconds node_timeout) {
+Options timing_out_after(std::chrono::milliseconds timeout) {
     Options options = plain_options();
-    options.node_timeout = node_timeout;
+    options.quorum_timeout = options.node_timeout = timeout;
     return options;
 }
 
 // Nodes that are 10 ms away and know the scripts, and a lease on them.
 struct Slow {
-    explicit Slow(std::chrono::milliseconds node_timeout = 500ms, std::chrono::milliseconds ttl = 10s)
-        : client{world, timing_out_after(node_timeout)} {
+    explicit Slow(std::chrono::milliseconds timeout = 500ms, std::chrono::milliseconds ttl = 10s)
+        : client{world, timing_out_after(timeout)} {
         lease = client.lock("name", {.ttl = ttl});
         const Extending first = client.start_extend(lease, ttl);
         client.pass(10ms);
@@ -150,7 +150,7 @@ TEST(ExtendOrder, R33_a_failed_extension_lets_the_next_one_run) {
     EXPECT_GT(nodes.remaining(), lasting(30s) - 30ms);
 }
 
-TEST(ExtendOrder, R5_time_in_the_queue_counts_toward_the_node_timeout) {
+TEST(ExtendOrder, R5_time_in_the_queue_counts_toward_the_patience) {
     Slow nodes{100ms};
     nodes.hang_all();
     const auto first = nodes.client.start_extend(nodes.lease, 20s);
@@ -286,15 +286,16 @@ TEST(ExtendOrder, R11_a_call_made_while_one_is_in_progress_is_not_served_by_its_
 
 // ---- handing over during an extension ---------------------------------------------------------------------
 
-TEST(ExtendOrder, R10_detach_fails_without_fencing_during_an_extension_that_shortens_the_lease) {
+TEST(ExtendOrder, R75_without_fencing_a_lease_is_handed_over_during_a_shortening) {
     Slow nodes;
     const auto extension = nodes.client.start_extend(nodes.lease, 1s);
     const auto letting_go = nodes.client.start_detach(nodes.lease);
     nodes.client.pass(20ms);
     ASSERT_TRUE(extension->is_done && letting_go->is_done);
-    EXPECT_FALSE(letting_go->task.take());
-    EXPECT_TRUE(extension->task.take()) << "the lease must still be held after the failed detach";
-    EXPECT_GT(nodes.remaining(), 0ns);
+    EXPECT_TRUE(letting_go->task.take());
+    EXPECT_EQ(outcome_of(extension), errc::lost);
+    nodes.world.clock.advance(9s);
+    EXPECT_EQ(nodes.world.count_holding("name"), 3U) << "the keys must keep their time";
 }
 
 TEST(ExtendOrder, R13_queued_extensions_report_lost_and_send_nothing_after_a_handover) {

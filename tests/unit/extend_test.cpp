@@ -139,7 +139,7 @@ TEST(Extend, R11_waits_for_a_quorum_of_denials_if_no_quorum_can_grant) {
     }
 }
 
-TEST(Extend, R11_waits_for_missing_denials_no_longer_than_node_timeout) {
+TEST(Extend, R11_waits_for_missing_denials_no_longer_than_its_patience) {
     auto [world, locks, lock] = Holding{3};
     world.let_arrive();
     world.erase(0, "name");
@@ -147,7 +147,7 @@ TEST(Extend, R11_waits_for_missing_denials_no_longer_than_node_timeout) {
     world.hang(2);
     const auto before = world.clock.now();
     EXPECT_EQ(lock->extend(10s).error().code(), errc::unknown);
-    EXPECT_EQ(world.clock.now() - before, Options{}.node_timeout);
+    EXPECT_EQ(world.clock.now() - before, 1s);
 }
 
 // A bug in other libraries: they treat the lock as lost if one node is down during renewal.
@@ -239,7 +239,8 @@ TEST(Extend, R13_a_renewal_in_progress_when_unlock_begins_leaves_nothing_behind)
     client.pass(3500ms);
     ASSERT_EQ(world.handed("extend").size(), 3U);
     const auto unlock = client.start_unlock(lease);
-    client.pass(100ms);
+    client.pass(1100ms);
+    ASSERT_TRUE(unlock->is_done);
     EXPECT_FALSE(unlock->task.take());
     for (std::size_t i = 0; i < 3; ++i) world.resume(i);
     client.pass(5s);

@@ -74,7 +74,7 @@ TEST(Fencing, tokens_grow_though_the_wall_clock_runs_back_and_other_clients_are_
 TEST(Fencing, the_largest_token_seen_is_a_floor_and_saves_the_second_round) {
     World world{3};
     auto locks = fenced_locks(world);
-    const std::int64_t ahead = world.clock.wall_us() + 1'000'000'000;
+    const std::int64_t ahead = world.clock.wall_us() + 100s / 1us;  // less than half of fence_ttl
     for (std::size_t i = 0; i < 3; ++i) set_fence(world, i, ahead);
     const std::uint64_t first = locks.try_lock("name", 10s)->fencing_token();
     EXPECT_GT(first, static_cast<std::uint64_t>(ahead));
@@ -130,11 +130,11 @@ TEST(Fencing, both_rounds_are_within_one_deadline) {
     const std::int64_t ahead = world.clock.wall_us() + 1'000'000'000;
     for (std::size_t i = 0; i < 3; ++i) {
         set_fence(world, i, ahead + static_cast<std::int64_t>(i) * 100);
-        world[i]->round_trip = 40ms;
+        world[i]->round_trip = 800ms;
     }
     const auto before = world.clock.now();
     EXPECT_FALSE(got(locks.try_lock("name", 10s)));
-    EXPECT_LE(world.clock.now() - before, Options{}.node_timeout);
+    EXPECT_LE(world.clock.now() - before, 1s);
 }
 
 // Otherwise a node could count even though its late grant came after another holder's.

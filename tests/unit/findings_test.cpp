@@ -67,15 +67,18 @@ TEST_F(Findings, A_certificate_expires_by_the_clock_of_the_survey) {
 }
 
 TEST_F(Findings, A_node_that_answers_late_is_slow) {
-    nodes[1].latency = options.node_timeout / 2;
+    nodes[1].latency = 500ms;
     EXPECT_TRUE(report().findings.empty());
-    nodes[1].latency = 30ms;
+    nodes[1].latency = 600ms;
     EXPECT_EQ(only().code, Code::slow);
     EXPECT_EQ(only().severity, Severity::warning);
-    EXPECT_EQ(only().what, "it answered after 30 ms; node_timeout is 50 ms");
-    nodes[1].latency = 50ms;
+    EXPECT_EQ(only().what, "it answered after 600 ms; a call waits at most 1000 ms");
+    nodes[1].latency = 1s;
     EXPECT_EQ(only().severity, Severity::error);
     EXPECT_EQ(only().node, 1U);
+    EXPECT_THAT(only().remedy, HasSubstr("raise Options::quorum_timeout"));
+    options.quorum_timeout = 2s;
+    EXPECT_TRUE(report().findings.empty());
 }
 
 TEST_F(Findings, A_clock_is_compared_with_most_others) {
@@ -141,14 +144,6 @@ TEST_F(Findings, A_login_that_fails_for_the_state_of_the_server_gets_the_remedy_
             EXPECT_EQ(finding.remedy, detail::request_remedy(error, endpoint)) << error;
         }
     }
-}
-
-TEST_F(Findings, The_late_answer_of_the_only_node_counts_until_quorum_timeout) {
-    nodes.resize(1);
-    nodes[0].latency = 80ms;
-    options.quorum_timeout = 1s;
-    EXPECT_EQ(report().findings.back().code, Code::slow);
-    EXPECT_THAT(report().findings.back().why, HasSubstr("fails after Options::quorum_timeout"));
 }
 
 TEST_F(Findings, A_write_error_reveals_problems_that_INFO_may_not) {

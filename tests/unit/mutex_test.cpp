@@ -303,5 +303,13 @@ TEST(Mutex, time_points_of_coarse_clocks_do_not_overflow) {
     EXPECT_FALSE(mutex.try_lock_for(std::chrono::duration<double>{std::numeric_limits<double>::quiet_NaN()}));
 }
 
+TEST(Mutex, always_renews_so_its_ttl_and_limit_must_allow_that) {
+    World world{3};
+    auto locks = connect_to(world);
+    EXPECT_TRUE(
+        refusal(locks, "name", {.ttl = 2s, .renew = false, .renew_limit = 1s}).contains("renew_limit"));
+    EXPECT_EQ(refusal(locks, "name", {.ttl = 2h}), "");
+}
+
 }  // namespace
 }  // namespace redlock::test

@@ -218,7 +218,7 @@ TEST_F(NodeLog, R78_a_restart_ends_with_its_quarantine) {
 
 TEST_F(NodeLog, R78_a_release_is_a_warning_if_it_is_refused_but_not_if_it_is_slow) {
     {
-        auto slow = locks().try_lock("slow", 10s).value();
+        auto slow = locks().try_lock("slow", 5s).value();  // it gives up before a node counts as hung
         auto refused = locks().try_lock("refused", 10s).value();
         for (const std::size_t i : {0U, 1U}) world.hang(i);
         EXPECT_FALSE(slow.unlock());
@@ -234,6 +234,7 @@ TEST_F(NodeLog, R78_a_release_is_a_warning_if_it_is_refused_but_not_if_it_is_slo
 }
 
 TEST_F(NodeLog, R78_an_expiring_lock_gets_one_warning) {
+    options.quorum_timeout = 50ms;  // so that nodes() moves the time in small steps
     {
         const auto lock = locks().lock("name", {.ttl = 600ms, .renew = true}).value();
         for (const std::size_t i : {0U, 1U}) world.hang(i);

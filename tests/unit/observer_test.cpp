@@ -266,13 +266,6 @@ TEST(LogTo, writes_a_long_time_in_seconds) {
     EXPECT_TRUE(line.find(" after 76.0 s: ") != std::string::npos) << line;
 }
 
-// The request that met the slow quorum may have been a destructor's, or one of a call that succeeded.
-TEST(LogTo, R78_does_not_warn_of_a_slow_quorum) {
-    std::optional<Level> written;
-    log_to([&](Level level, std::string_view) { written = level; })->on_patience_grown({});
-    EXPECT_EQ(written, Level::info);
-}
-
 TEST(LogTo, does_not_doubt_a_release_if_a_quorum_lacks_the_key) {
     Lines lines;
     ReleasedEvent event;

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 
 #include <cstddef>
+#include <initializer_list>
 #include <stdexcept>
 #include <string>
 
@@ -42,24 +43,22 @@ struct Patient : testing::Test {
     std::string message;  ///< of the last failure
 };
 
-TEST_F(Patient, R54_depends_on_the_call_the_options_the_ttl_and_the_distance) {
-    const auto of = [&](detail::Patience patience, Nanoseconds trip) {
-        return patience.for_quorum(trip, options);
-    };
-    EXPECT_EQ(of({1min}, 1ms), 50ms);
-    EXPECT_EQ(of({1min}, 60ms), 720ms);
-    EXPECT_EQ(of({1min}, 200ms), 1s);
-    EXPECT_EQ(of({3s}, 60ms), 300ms);
-    EXPECT_EQ(of({100ms}, 60ms), 50ms);
-    EXPECT_EQ(of({1min, true}, 1ms), 1s);
+TEST_F(Patient, R54_depends_on_the_options_and_the_ttl) {
+    const auto of = [&](detail::Patience patience) { return patience.for_quorum(options); };
+    EXPECT_EQ(of({}), 1s);
+    EXPECT_EQ(of({1min}), 1s);
+    EXPECT_EQ(of({.ttl = 1min, .has_wait = true}), 1s);
+    EXPECT_EQ(of({3s}), 300ms);
+    EXPECT_EQ(of({100ms}), 50ms);
     options.node_timeout = 20ms;
-    EXPECT_EQ(of({1min}, 60ms), 20ms);
-    EXPECT_EQ(of({1min, true}, 60ms), 1s);
+    EXPECT_EQ(of({1min}), 1s);
     options.quorum_timeout = 3s;
-    EXPECT_EQ(of({1min}, 1ms), 3s);
-    EXPECT_EQ(of({10s, true}, 1ms), 1s);
+    EXPECT_EQ(of({1min}), 3s);
+    EXPECT_EQ(of({10s}), 1s);
     options.quorum_timeout = 1ms;
-    EXPECT_EQ(of({1min, true}, 60ms), 20ms);
+    EXPECT_EQ(of({1min}), 20ms);
+    options.quorum_timeout.reset();
+    EXPECT_EQ(of({1min}), 1s);
     options.quorum_timeout = 0ms;
     EXPECT_THROW(options.validate(), std::invalid_argument);
 }
@@ -87,14 +86,14 @@ TEST_F(Patient, R54_grows_with_an_extension) {
     EXPECT_TRUE(lock.unlock());
 }
 
-TEST_F(Patient, R54_a_near_quorum_keeps_node_timeout_even_beside_a_far_node) {
+TEST_F(Patient, R54_a_timeout_names_the_round_trip_of_the_nearest_quorum) {
     place_all(200us);
     place(2, 110ms);
     auto locks = connected_to(world, options);
     hang_all();
-    EXPECT_EQ(time_to_fail(locks, {}), 50ms);
-    EXPECT_THAT(message, HasSubstr("no decision within 50 ms, and the best recent round trip is 0.20 ms: "
-                                   "check Redis and the network, or raise Options::quorum_timeout"));
+    EXPECT_EQ(time_to_fail(locks, {.ttl = 1min}), 1s);
+    EXPECT_THAT(message, HasSubstr("no decision within 1000 ms, and the best recent round trip is 0.20 ms: "
+                                   "check Redis and the network, or raise Options::quorum_timeout ["));
 }
 
 TEST_F(Patient, R54_a_far_node_takes_the_place_of_a_near_one) {
@@ -108,12 +107,10 @@ TEST_F(Patient, R54_a_far_node_takes_the_place_of_a_near_one) {
     EXPECT_TRUE(got(locks.try_lock("third", 10s)));
 }
 
-TEST_F(Patient, R54_follows_a_route_that_has_become_longer) {
+TEST_F(Patient, R54_a_route_that_has_become_longer_fails_no_call) {
     auto locks = connected_to(world, options);
     for (std::size_t i = 0; i < 3; ++i) world[i]->round_trip = 110ms;
-    int failures = 0;
-    while (failures < 99 && !got(locks.try_lock("name", 10s))) ++failures;
-    EXPECT_THAT(failures, testing::AllOf(testing::Gt(0), testing::Le(20)));
+    for (int i = 0; i < 20; ++i) EXPECT_TRUE(got(locks.try_lock("name", 10s))) << i;
 }
 
 TEST_F(Patient, R54_does_not_take_a_stall_for_distance) {
@@ -125,7 +122,7 @@ TEST_F(Patient, R54_does_not_take_a_stall_for_distance) {
     for (std::size_t i = 0; i < 3; ++i) world.resume(i);
     locks.run_for(1ms);
     hang_all();
-    EXPECT_EQ(time_to_fail(locks, {}), 1s) << "the stall has raised the patience (R68)";
+    EXPECT_EQ(time_to_fail(locks, {}), 1s);
     EXPECT_THAT(message, HasSubstr("the best recent round trip is 0.20 ms"));
     EXPECT_EQ(time_to_fail(locks, {}), 50ms) << "far nodes would get two round trips";
 }
@@ -283,7 +280,6 @@ TEST_F(Patient, a_timeout_names_the_round_trip_and_the_option_that_helps) {
 }
 
 TEST_F(Patient, a_timeout_in_an_outage_names_the_outage_and_not_its_own_short_wait) {
-    options.quorum_timeout = 1s;
     auto locks = connected_to(world, options);
     hang_all();
     EXPECT_EQ(time_to_fail(locks, {.ttl = 30s}), 1s);
@@ -297,12 +293,12 @@ TEST_F(Patient, a_timeout_in_an_outage_names_the_outage_and_not_its_own_short_wa
     }
 }
 
-TEST_F(Patient, a_timeout_names_a_node_timeout_that_the_user_has_chosen) {
+TEST_F(Patient, R54_a_node_timeout_does_not_shorten_the_patience) {
     options.node_timeout = 60ms;
     auto locks = connected_to(world, options);
     hang_all();
-    EXPECT_EQ(time_to_fail(locks, {}), 60ms);
-    EXPECT_THAT(message, HasSubstr("or raise Options::node_timeout"));
+    EXPECT_EQ(time_to_fail(locks, {}), 1s);
+    EXPECT_THAT(message, HasSubstr("or raise Options::quorum_timeout"));
 }
 
 TEST_F(Patient, contended_says_how_long_the_lease_lasts_also_in_the_local_queue) {
@@ -314,6 +310,49 @@ TEST_F(Patient, contended_says_how_long_the_lease_lasts_also_in_the_local_queue)
     const auto queued = locks.lock("name", {.wait = 1s});
     EXPECT_THAT(queued.error().message(), HasSubstr("itself holds 'name', held for another 8.9 s"));
     EXPECT_GT(queued.error().holder_remaining(), 8800ms);
+}
+
+struct LateQuorum : testing::Test {
+    /// Starts a call while a quorum hangs, and lets it answer after `time`. Returns true if it succeeds.
+    template <class Start>
+    bool survives(Nanoseconds time, const Start& start) {
+        for (const std::size_t node : {1U, 2U}) world.hang(node);
+        const auto call = start();
+        client.pass(time);
+        for (const std::size_t node : {1U, 2U}) world.resume(node);
+        client.pass(10ms);
+        return call->task.take().has_value();
+    }
+
+    [[nodiscard]] auto a_try(std::chrono::milliseconds ttl = 10s) {
+        return [this, ttl] { return client.start_lock(std::to_string(++tries), {.ttl = ttl}); };
+    }
+
+    World world{3};
+    HandDriven client{world};
+    int tries = 0;
+};
+
+TEST_F(LateQuorum, R54_every_call_rides_out_a_stall) {
+    EXPECT_TRUE(survives(990ms, a_try()));
+    const auto lease = client.lock("held", {});
+    EXPECT_TRUE(survives(990ms, [&] { return client.start_extend(lease, 10s); }));
+    EXPECT_TRUE(survives(990ms, [&] { return client.start_unlock(lease); }));
+}
+
+TEST_F(LateQuorum, R54_a_call_waits_at_most_a_second_and_a_tenth_of_its_ttl) {
+    EXPECT_FALSE(survives(1010ms, a_try(1min)));
+    EXPECT_FALSE(survives(1010ms, a_try(1min)));
+    EXPECT_TRUE(survives(190ms, a_try(2s)));
+    EXPECT_FALSE(survives(210ms, a_try(2s)));
+}
+
+TEST_F(LateQuorum, R54_later_calls_of_an_outage_still_fail_quickly) {
+    world.hang(1);
+    world.hang(2);
+    const auto first = a_try()();
+    client.pass(1100ms);
+    EXPECT_FALSE(survives(55ms, a_try()));
 }
 
 }  // namespace

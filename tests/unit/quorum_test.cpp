@@ -113,5 +113,23 @@ TEST(Validity, is_ttl_minus_drift) {
     EXPECT_LT(validity_of(2ms, options), 0s) << "a ttl within the drift is never valid";
 }
 
+TEST(DefaultMargin, is_at_most_a_third_of_the_ttl_and_of_the_quarantine) {
+    Options options;
+    EXPECT_EQ(default_margin(6s, 30s, options), 6s);
+    EXPECT_EQ(default_margin(6s, 9s, options), 3s);
+    options.restart_quarantine = 12s;
+    EXPECT_EQ(default_margin(6s, 30s, options), 4s);
+    EXPECT_EQ(default_margin(6s, 9s, options), 3s);
+    options.restart_quarantine = 0s;
+    EXPECT_EQ(default_margin(6s, 30s, options), 6s);
+}
+
+TEST(DefaultMargin, is_never_reached_by_a_healthy_lock) {
+    const Options options;
+    EXPECT_LT(longest_margin(120ms, options), 40ms);
+    EXPECT_EQ(default_margin(6s, 120ms, options), longest_margin(120ms, options));
+    EXPECT_EQ(default_margin(6s, 60ms, options), 0ms);
+}
+
 }  // namespace
 }  // namespace redlock::detail

@@ -65,7 +65,7 @@ TEST(Release, R17_the_result_is_unknown_if_no_quorum_confirms) {
     const auto unlocked = lock->unlock();
     ASSERT_FALSE(unlocked);
     EXPECT_EQ(unlocked.error().code(), errc::unknown);
-    EXPECT_EQ(world.clock.now() - before, Options{}.node_timeout);
+    EXPECT_EQ(world.clock.now() - before, 1s);
     EXPECT_FALSE(lock->owns_lock()) << "the lock must be given up even if the unlock fails";
     EXPECT_EQ(unlocked.error().nodes().size(), 5U);
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The table of when a round ends (R54, R67, R68), and the growing delays.
+// The table of when a round ends (R54, R67), and the growing delays.
 #include "redlock/detail/nodes/round_deadline.hpp"
 
 #include <gtest/gtest.h>
@@ -21,20 +21,18 @@ constexpr TimePoint at(milliseconds time) { return {1h + time, 1h + time}; }
 // Unless a row changes it, the round starts at 0 with a limit of 1 s, and its three nodes are 1 ms away.
 struct Input {
     RoundTiming round{{round_kinds::acquire, at(0ms), at(1s), Patience{}}};
-    RoundProgress progress{at(0ms), PerNode<NodeProgress>(3, NodeProgress{.round_trip = 1ms}), 1ms, 1ms};
+    RoundProgress progress{at(0ms), PerNode<NodeProgress>(3, NodeProgress{}), 1ms, 1ms};
     Options options;
 
-    void move_away(milliseconds first, milliseconds second, milliseconds third) {
-        progress.nodes[0].round_trip = first;
-        progress.nodes[1].round_trip = progress.to_quorum = second;
-        progress.nodes[2].round_trip = progress.to_farthest = third;
+    void move_away(milliseconds quorum, milliseconds farthest) {
+        progress.to_quorum = quorum;
+        progress.to_farthest = farthest;
     }
     void lose_connection() {
         round.repeat_until = at(3s);
         progress.nodes[0].lost_connection = true;
     }
-    void be_renewal() { round.patience = {10s, /*uses_long_timeout=*/true}; }
-    void be_silent() { progress.nodes[0].silence = progress.nodes[1].silence = 2s; }
+    void be_silent(milliseconds time) { progress.nodes[0].silence = progress.nodes[1].silence = time; }
 };
 
 struct Row {
@@ -46,34 +44,34 @@ struct Row {
 TEST(RoundDeadline, R54_follows_the_table) {
     // clang-format off
     const std::vector<Row> table{
-        {"near nodes", 50ms, [](Input&) {}},
-        {"no patience", 1s, [](Input& in) { in.round.patience.reset(); }},
+        {"near nodes", 1s, [](Input&) {}},
+        {"a later limit", 1s, [](Input& in) { in.round.limit = at(5s); }},
+        {"no patience", 5s, [](Input& in) { in.round.limit = at(5s); in.round.patience.reset(); }},
         {"an earlier limit", 20ms, [](Input& in) { in.round.limit = at(20ms); }},
         {"a quorum_timeout", 300ms, [](Input& in) { in.options.quorum_timeout = 300ms; }},
-        {"a renewal", 1s, [](Input& in) { in.be_renewal(); }},
-        {"a short ttl", 200ms, [](Input& in) { in.round.patience = {2s, true}; }},
-        {"far nodes", 240ms, [](Input& in) { in.move_away(20ms, 20ms, 20ms); }},
-        {"a far minority", 50ms, [](Input& in) { in.move_away(1ms, 1ms, 30ms); }},
-        {"a near node fails", 360ms, [](Input& in) { in.move_away(1ms, 1ms, 30ms); in.progress.nodes[0].vote = Vote::refused; }},
-        {"a near node is down", 360ms, [](Input& in) { in.move_away(1ms, 1ms, 30ms); in.progress.nodes[0].is_up = false; }},
-        {"a near node hangs", 360ms, [](Input& in) { in.move_away(1ms, 1ms, 30ms); in.progress.nodes[0].silence = 50ms; }},
-        {"an outage", 50ms, [](Input& in) { in.be_renewal(); in.be_silent(); }},
-        {"an outage of far nodes", 80ms, [](Input& in) { in.move_away(40ms, 40ms, 40ms); in.be_silent(); }},
-        {"a commit, or an arbiter", 1s, [](Input& in) { in.round.allowance = Allowance::whole; }},
+        {"a short ttl", 200ms, [](Input& in) { in.round.patience = {2s}; }},
+        {"far nodes", 1s, [](Input& in) { in.move_away(20ms, 20ms); }},
+        {"a node fails", 1s, [](Input& in) { in.progress.nodes[0].vote = Vote::refused; }},
+        {"a node is down", 1s, [](Input& in) { in.progress.nodes[0].is_up = false; }},
+        {"a node hangs", 1s, [](Input& in) { in.progress.nodes[0].silence = 1s; }},
+        {"one is down, and one hangs", 50ms, [](Input& in) { in.progress.nodes[0].is_up = false; in.progress.nodes[1].silence = 1s; }},
+        {"one fails, and one hangs", 50ms, [](Input& in) { in.progress.nodes[0].vote = Vote::refused; in.progress.nodes[1].silence = 1s; }},
+        {"a stall", 1s, [](Input& in) { in.be_silent(999ms); }},
+        {"an outage", 50ms, [](Input& in) { in.be_silent(1s); }},
+        {"an outage of far nodes", 80ms, [](Input& in) { in.move_away(40ms, 40ms); in.be_silent(1s); }},
+        {"a commit, or an arbiter", 1s, [](Input& in) { in.be_silent(1s); in.round.allowance = Allowance::whole; }},
         {"a quorum is connecting", 1500ms, [](Input& in) { in.round.allowance = Allowance::connections; in.options.connect_timeout = 500ms; }},
-        {"a quorum has answered", 50ms, [](Input& in) { in.be_renewal(); in.round.quorum_took = 1ms; }},
-        {"the same, beside a far node", 360ms, [](Input& in) { in.move_away(1ms, 1ms, 30ms); in.round.quorum_took = 1ms; }},
-        {"the same, after a stall", 480ms, [](Input& in) { in.be_renewal(); in.round.quorum_took = 40ms; }},
-        {"the same, up to the limit", 1s, [](Input& in) { in.be_renewal(); in.round.quorum_took = 400ms; }},
-        {"a new attempt is quicker", 50ms, [](Input& in) { in.be_renewal(); in.progress.may_start_over = true; }},
-        {"a repeat, before the deadline", 50ms, [](Input& in) { in.lose_connection(); }},
-        {"a repeat, at the deadline", 3s, [](Input& in) { in.lose_connection(); in.progress.now = at(50ms); }},
-        {"a repeat has failed", 50ms, [](Input& in) { in.lose_connection(); in.progress.nodes[0].vote = Vote::unreachable; in.progress.now = at(50ms); }},
+        {"a quorum has answered", 50ms, [](Input& in) { in.round.quorum_took = 1ms; }},
+        {"the same, beside a far node", 360ms, [](Input& in) { in.move_away(1ms, 30ms); in.round.quorum_took = 1ms; }},
+        {"the same, after a stall", 480ms, [](Input& in) { in.round.quorum_took = 40ms; }},
+        {"the same, up to the limit", 1s, [](Input& in) { in.round.quorum_took = 400ms; }},
+        {"a new attempt is quicker", 50ms, [](Input& in) { in.progress.may_start_over = true; }},
+        {"a repeat, before the deadline", 1s, [](Input& in) { in.lose_connection(); }},
+        {"a repeat, at the deadline", 3s, [](Input& in) { in.lose_connection(); in.progress.now = at(1s); }},
+        {"a repeat has failed", 1s, [](Input& in) { in.lose_connection(); in.progress.nodes[0].vote = Vote::unreachable; in.progress.now = at(1s); }},
         {"a repeat completes a quorum", 3s, [](Input& in) { in.lose_connection(); in.round.quorum_took = 1200ms; }},
-        {"a lesson, before the deadline", 50ms, [](Input& in) { in.progress.learned = 60ms; }},
-        {"a lesson, at the deadline", 720ms, [](Input& in) { in.progress.learned = 60ms; in.progress.now = at(50ms); }},
-        {"no lesson, at the deadline", 50ms, [](Input& in) { in.progress.now = at(50ms); }},
-        {"our own pause", 2050ms, [](Input& in) { in.round.held_up = 2s; in.round.written_at = at(2s); }},
+        {"no repeat, at the deadline", 1s, [](Input& in) { in.progress.now = at(1s); }},
+        {"our own pause", 3s, [](Input& in) { in.round.held_up = 2s; in.round.written_at = at(2s); }},
         {"our pause before a commit", 1550ms, [](Input& in) { in.round.allowance = Allowance::whole; in.round.written_at = at(1500ms); }},
         {"a brief pause before a commit", 1020ms, [](Input& in) { in.round.allowance = Allowance::whole; in.round.written_at = at(1010ms); }},
     };

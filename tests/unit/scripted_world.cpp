@@ -434,6 +434,9 @@ Options plain_options() {
     Options options;
     options.fencing = false;
     options.notify = false;
+    options.owner.clear();
+    options.observer = nullptr;
+    options.watch_idle = false;
     return options;
 }
 

@@ -304,7 +304,8 @@ extern template class redlock::BasicMutex<redlock::test::ScriptedTransport, redl
 
 namespace redlock::test {
 
-// Turns fencing off. Waiters rely on delays alone, since nothing is published here.
+// Turns off fencing, the owner, the log and the idle watch, whose thread cannot move the time. Waiters rely
+// on delays alone, since nothing is published here.
 [[nodiscard]] Options plain_options();
 
 [[nodiscard]] ScriptedRedlock connect_to(World& world, const Options& options = plain_options());

@@ -12,6 +12,8 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/production.hpp"
+
 namespace redlock::test {
 namespace {
 
@@ -19,6 +21,14 @@ using namespace std::chrono_literals;
 
 Shards tags(std::size_t count) {
     return Shards::over_tags("redis+cluster://a/locks", count, {.restart_quarantine = 1s});
+}
+
+TEST(ShardPlaces, may_come_from_settings) {
+    Shards shards = Shards::over_tags(
+        Settings::from({{"nodes", "redis+cluster://a/locks"}, {"quarantine", "7s"}, {"environment", "no"}}),
+        2);
+    EXPECT_EQ(shards.name(1), "locks-1");
+    EXPECT_EQ(shards[1].options().restart_quarantine, 7s);
 }
 
 // Clients of all releases must agree, so these never change.

@@ -27,7 +27,7 @@ TEST(TakenOver, a_thread_that_returns_late_from_its_wait_reads_nothing) {
     client.pass(0ms);
     EXPECT_TRUE(has_driven);
     EXPECT_FALSE(call->is_done);
-    client.pass(100ms);
+    client.pass(1s);
     ASSERT_TRUE(call->is_done);
     const auto result = call->task.take();
     ASSERT_FALSE(result);

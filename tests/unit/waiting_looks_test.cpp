@@ -19,6 +19,13 @@ Options calling() {
     return options;
 }
 
+// Only with fencing does an extension shorten the keys.
+Options calling_with_fencing() {
+    Options options = calling();
+    options.fencing = true;
+    return options;
+}
+
 // Nodes whose holders publish no notice.
 struct Uncalled {
     explicit Uncalled(const Options& options = calling()) : client{hearing(world), options} {}
@@ -215,7 +222,7 @@ TEST(WaitingLooks, R8_retries_when_decide_says_so) {
 
 // The holder shortens its lease. The waiter must not wait for the old deadline and time out on a free lock.
 TEST(WaitingLooks, R8_retries_early_if_a_local_holder_shortens_its_lease) {
-    Uncalled nodes;
+    Uncalled nodes{calling_with_fencing()};
     const auto held = nodes.client.lock("name", {.ttl = 60s});
     ASSERT_TRUE(held);
     const auto waiter = nodes.client.start_lock("name", {.wait = 15s});
@@ -229,7 +236,7 @@ TEST(WaitingLooks, R8_retries_early_if_a_local_holder_shortens_its_lease) {
 }
 
 TEST(WaitingLooks, R8_retries_early_if_the_previous_local_waiter_shortens_its_lease) {
-    Uncalled nodes;
+    Uncalled nodes{calling_with_fencing()};
     nodes.hold("another", 50ms);
     const auto first = nodes.client.start_lock("name", {.ttl = 60s, .wait = 10s});
     const auto second = nodes.client.start_lock("name", {.ttl = 60s, .wait = 15s});
