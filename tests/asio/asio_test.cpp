@@ -35,6 +35,7 @@
 #include <thread>
 
 #include "integration/fixture.hpp"
+#include "redlock/production.hpp"
 #include "support/reused_descriptors.hpp"
 
 namespace redlock::test {
@@ -57,6 +58,13 @@ TEST(ASIO_SUITE, a_forked_child_keeps_the_descriptors_that_it_has_reused) {
         context.poll();
     };
     EXPECT_EQ(reused_descriptors_closed_by(destroy), 0);
+}
+
+TEST(ASIO_SUITE, takes_settings) {
+    net::io_context context;
+    const auto settings = Settings::from({{"host", "a"}, {"owner", "me"}, {"environment", "no"}});
+    EXPECT_EQ(AsioRedlock(context, settings).blocking().options().owner, "me");
+    EXPECT_EQ(AsioRedlock(context.get_executor(), settings).blocking().options().owner, "me");
 }
 
 TEST(ASIO_SUITE, coroutines) {

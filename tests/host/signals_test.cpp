@@ -89,17 +89,18 @@ TEST(SignalsAndFork, a_later_handler_that_calls_ours_runs_once_in_a_child) {
     });
 }
 
-TEST(SignalsAndFork, a_late_second_signal_ends_pid_1) {
+TEST(SignalsAndFork, a_late_second_SIGINT_ends_pid_1) {
     const auto enter = [] {
         return ::unshare(::geteuid() == 0 ? CLONE_NEWPID : CLONE_NEWUSER | CLONE_NEWPID);
     };
     if (status_of_fork(enter) != 0) GTEST_SKIP() << "no namespaces";
     const auto init = [] {
+        static_cast<void>(::signal(SIGINT, SIG_DFL));  // a shell ignores it in a background job
         if (::getpid() != 1 || !is_fired_by_sigterm(stop_on_signals())) return 1;
-        return eventually(patience, [] { return ::raise(SIGTERM) != 0; }) ? 2 : 3;
+        return eventually(patience, [] { return ::raise(SIGINT) != 0; }) ? 2 : 3;
     };
     const auto run_init = [&] { return enter() == 0 ? WEXITSTATUS(status_of_fork(init)) : 4; };
-    in_own_process([&] { EXPECT_PRED1(::testing::ExitedWithCode{128 + SIGTERM}, status_of_fork(run_init)); });
+    in_own_process([&] { EXPECT_PRED1(::testing::ExitedWithCode{128 + SIGINT}, status_of_fork(run_init)); });
 }
 
 TEST(SignalsInAPlugin, the_handler_outlives_dlclose) {

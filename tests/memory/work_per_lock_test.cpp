@@ -83,8 +83,14 @@ Task<> cycle_in_coroutine(Redlock& locks, std::string name, Between between, int
     };
 }
 
+[[nodiscard]] Options without_log() {
+    Options options = patient();
+    options.observer = nullptr;
+    return options;
+}
+
 [[nodiscard]] long allocations_of(const Way& way, Cluster& cluster, bool is_fenced,
-                                  Options options = patient()) {
+                                  Options options = without_log()) {
     options.fencing = is_fenced;
     Redlock locks{cluster.uris(), options};
     std::vector<long> counts;
@@ -121,6 +127,13 @@ TEST(WorkPerLock, A_blocking_caller_allocates_at_most_fourteen_times) {
     for (const bool is_fenced : {false, true}) EXPECT_LE(allocations_of(blocking, cluster, is_fenced), 14);
 }
 
+// The events of an attempt, a grant and a release are built even if the log does not write them.
+TEST(WorkPerLock, The_default_log_adds_at_most_sixteen_allocations) {
+    Cluster cluster{5};
+    EXPECT_LE(allocations_of(coroutines(1), cluster, true, patient()), 3 + 16);
+    EXPECT_LE(allocations_of(blocking, cluster, true, patient()), 14 + 16);
+}
+
 // With one node, the number of polls does not depend on the order of the replies.
 TEST(WorkPerLock, A_round_is_one_send_one_poll_and_one_recv_however_many_coroutines_share_it) {
     const Cluster cluster{1};
@@ -152,7 +165,7 @@ TEST(WorkPerLock, A_will_adds_no_allocation_and_no_system_call) {
     Options options = patient();
     options.will = will_in(folder.path());
     for (const Way& way : {Way{blocking}, coroutines(1)}) {
-        EXPECT_EQ(allocations_of(way, cluster, true, options), allocations_of(way, cluster, true));
+        EXPECT_EQ(allocations_of(way, cluster, true, options), allocations_of(way, cluster, true, patient()));
         const std::vector<SystemCalls> without = system_calls_of(way, cluster);
         if (without.empty()) GTEST_SKIP() << "this system does not allow ptrace";
         EXPECT_EQ(usual(system_calls_of(way, cluster, options)), usual(without));

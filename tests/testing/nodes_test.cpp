@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Tests what only the test nodes can do: their controls, their limits, threads and forks.
+#include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <stdlib.h>
@@ -20,6 +21,7 @@
 #include "redlock/check.hpp"
 #include "redlock/detail/protocol/every_script.hpp"
 #include "redlock/testing.hpp"
+#include "support/eventually.hpp"
 #include "support/recorder.hpp"
 #include "support/redis_client.hpp"
 #include "support/sanitizers.hpp"
@@ -380,6 +382,30 @@ TEST(TestNodes, serve_a_forked_child_and_survive_its_destructors) {
     EXPECT_EQ(status, 0);
     EXPECT_TRUE(nodes->is_locked("a"));
     EXPECT_TRUE(got(Redlock{nodes->uris(), patient()}.try_lock("b", 60s)));
+}
+
+TEST(TestNodes, take_no_standard_descriptor_that_the_program_has_closed) {
+#if REDLOCK_TEST_IS_SANITIZED
+    GTEST_SKIP() << "the sanitizers do not support a fork with threads";
+#endif
+    if (std::getenv("QEMU_LD_PREFIX") != nullptr)
+        GTEST_SKIP() << "qemu 7 aborts if such a child starts a thread";
+    const auto are_closed = [] {
+        return ::fcntl(0, F_GETFD) < 0 && ::fcntl(1, F_GETFD) < 0 && ::fcntl(2, F_GETFD) < 0;
+    };
+    const auto in_child = [&] {
+        for (int fd = 0; fd <= STDERR_FILENO; ++fd) ::close(fd);
+        Nodes nodes;
+        Redlock locks{nodes.uris(), patient()};
+        const auto lock = locks.try_lock("a", 60s);
+        // A placeholder may have such a number for a moment.
+        return lock && nodes.is_locked("a") && eventually(patience, are_closed) ? 0 : 1;
+    };
+    const pid_t child = ::fork();
+    if (child == 0) ::_exit(in_child());
+    int status = -1;
+    ASSERT_EQ(::waitpid(child, &status, 0), child);
+    EXPECT_EQ(status, 0);
 }
 
 }  // namespace
