@@ -51,7 +51,7 @@ class OwnClock {
     void on_time(std::size_t i, std::int64_t node_us, TimePoint sent) {
         if (!context_.options().fencing) return;
         nodes_[i].on_time(node_us, sent, context_.now(), context_.options());
-        update();
+        update(/*may_warn=*/is_too_much(std::chrono::abs(offset_of(i))));  // other replies may be old
     }
 
     /// Returns true if the request proposes fencing tokens from a wrong clock. Such a request must not be
@@ -59,7 +59,8 @@ class OwnClock {
     [[nodiscard]] bool bars(const Stamp& stamp) {
         if (!stamp.wall_us) return false;
         constexpr std::chrono::milliseconds least_step{100};
-        if (std::chrono::abs(skew_of(*stamp.wall_us, stamp.built_at) - skew_) > least_step) update();
+        if (std::chrono::abs(skew_of(*stamp.wall_us, stamp.built_at) - skew_) > least_step)
+            update(/*may_warn=*/true);
         return is_wrong();
     }
 
@@ -70,8 +71,7 @@ class OwnClock {
     /// Returns nothing unless a quorum is certainly too far ahead, or certainly too far behind.
     [[nodiscard]] std::optional<WrongClock> fault() const {
         PerNode<std::chrono::microseconds> offsets(nodes_.size());
-        for (std::size_t i = 0; i < offsets.size(); ++i)
-            offsets[i] = nodes_[i].certain_offset(context_.clock(), context_.options());
+        for (std::size_t i = 0; i < offsets.size(); ++i) offsets[i] = offset_of(i);
         sort_few(offsets);
         const std::size_t quorum = quorum_of(offsets.size());
         const std::chrono::microseconds at_least = offsets[offsets.size() - quorum];
@@ -88,18 +88,23 @@ class OwnClock {
     }
 
     /// Warns at most once an hour.
-    void update() {
+    void update(bool may_warn) {
         const TimePoint now = context_.now();
         skew_ = skew_of(context_.clock().wall_us(), now);
         const std::optional<WrongClock> wrong = fault();
         if (!wrong) return reason_.clear();
         reason_ = joined({wrong->text(), ": ", WrongClock::consequence, "; ", WrongClock::remedy});
-        if (!context_.events() || (reported_at_ && now - *reported_at_ < std::chrono::hours{1})) return;
+        if (!may_warn || !context_.events()) return;
+        if (reported_at_ && now - *reported_at_ < std::chrono::hours{1}) return;
         reported_at_ = now;
         context_.events()->post(&Observer::on_clock_offset, [&](ClockOffsetEvent& event) {
             event.offset = wrong->offset;
             event.detail = reason_;
         });
+    }
+
+    [[nodiscard]] std::chrono::microseconds offset_of(std::size_t i) const {
+        return nodes_[i].certain_offset(context_.clock(), context_.options());
     }
 
     [[nodiscard]] bool is_too_much(std::chrono::microseconds offset) const noexcept {
