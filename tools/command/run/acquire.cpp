@@ -71,6 +71,14 @@ bool is_holder_unconfirmed(redlock::Redlock& locks, const RunSettings& how, cons
     return is_undecided;
 }
 
+/// Marks the failure as a split vote if no holder can be confirmed.
+LockResult checked_for_split(redlock::Redlock& locks, const RunSettings& how, LockResult lock) {
+    if (lock) return lock;
+    redlock::Failure failure = lock.error();
+    if (is_holder_unconfirmed(locks, how, failure)) failure.set_split(true);
+    return failure;
+}
+
 /// A split vote does not mean that another client has the lock. So we retry until somebody has it, for as
 /// long as the keys of a crashed contender last.
 LockResult lock_or_see_holder(redlock::Redlock& locks, const RunSettings& how,
@@ -78,10 +86,9 @@ LockResult lock_or_see_holder(redlock::Redlock& locks, const RunSettings& how,
     const auto patience = std::min<std::chrono::milliseconds>(options.ttl, 1min) + 1s;
     auto end = Clock::now() + patience;
     for (;;) {
-        auto lock = locks.lock(resources_of(how), options);
+        auto lock = checked_for_split(locks, how, locks.lock(resources_of(how), options));
         if (lock) return lock;
-        redlock::Failure failure = lock.error();
-        if (is_holder_unconfirmed(locks, how, failure)) failure.set_split(true);
+        const redlock::Failure& failure = lock.error();
         // A promoted node's quarantine starts with each new process. The next run would fare no better.
         if (failure == errc::unreachable &&
             count_nodes(failure, redlock::Vote::quarantined, "was a replica") > 0) {
@@ -117,7 +124,7 @@ LockResult lock(redlock::Redlock& locks, const RunSettings& how, const std::stop
                                        .stop = stop,
                                        .at_least = std::min(how.hold, how.ttl)};
     if (how.wait == 0ms) return lock_or_see_holder(locks, how, options);
-    return wait_for_lock(locks, resources_of(how), options, notices);
+    return checked_for_split(locks, how, wait_for_lock(locks, resources_of(how), options, notices));
 }
 
 /// An owner is "host:pid".
