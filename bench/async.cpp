@@ -21,7 +21,6 @@
 #include "environment.hpp"
 #include "latency.hpp"
 #include "length.hpp"
-#include "patient.hpp"
 #include "raw_sockets.hpp"
 #include "support/cluster.hpp"
 
@@ -44,7 +43,7 @@ struct Setting {
     std::size_t coroutines;
 
     [[nodiscard]] Options options() const {
-        Options options = patient_options();
+        Options options;
         options.fencing = mode == Mode::fenced;
         return options;
     }
@@ -233,7 +232,7 @@ void measure_pending(benchmark::State& state) {
     constexpr std::size_t count = 100'000;
     while (state.KeepRunning()) {
         const Nodes nodes{Path::unix_socket};
-        Redlock holder{nodes.uris(), patient_options()};
+        Redlock holder{nodes.uris()};
         const auto held = holder.try_lock("held", 1h);
         if (!held) throw std::runtime_error{held.error().message()};
         Redlock locks{nodes.uris()};

@@ -24,7 +24,6 @@
 #include "environment.hpp"
 #include "latency.hpp"
 #include "length.hpp"
-#include "patient.hpp"
 
 namespace redlock::bench {
 namespace {
@@ -44,11 +43,8 @@ double processor_seconds() {
     return of(used.ru_utime) + of(used.ru_stime);
 }
 
-// Renewals are paced by node_timeout, so it is part of what is measured.
 Redlock connect_for_renewals() {
-    Options options = patient_options();
-    options.node_timeout = 500ms;  // the nodes run on the same processors
-    return Redlock{Environment::instance().uris(Path::unix_socket, node_count), options};
+    return Redlock{Environment::instance().uris(Path::unix_socket, node_count)};
 }
 
 // Many locks, which several threads acquire and release.
@@ -125,7 +121,7 @@ Cost one_by_one(Redlock& locks, std::size_t count) {
 
 void batch(benchmark::State& state, Path path) {
     constexpr std::size_t count = 1000;
-    Redlock locks{Environment::instance().uris(path, node_count), patient_options()};
+    Redlock locks{Environment::instance().uris(path, node_count)};
     Cost together;
     Cost alone;
     while (state.KeepRunning()) {

@@ -17,7 +17,6 @@
 #include "benchmarks.hpp"
 #include "environment.hpp"
 #include "latency.hpp"
-#include "patient.hpp"
 #include "raw_sockets.hpp"
 #include "support/will_folder.hpp"
 
@@ -57,7 +56,7 @@ class RawContender {
 
 class LibraryContender {
    public:
-    explicit LibraryContender(const Setting& setting, Options options = patient_options())
+    explicit LibraryContender(const Setting& setting, Options options = {})
         : locks_(Environment::instance().uris(setting.path, setting.nodes),
                  in_mode(setting, std::move(options))),
           resource_(Environment::fresh_resource()) {}
@@ -127,8 +126,8 @@ void measure_scopes(benchmark::State& state, const Setting& setting) {
 
 // Measures what the `changed` options cost. `word` names the two counters, as in observed and unobserved.
 void measure_option(benchmark::State& state, const Setting& setting, const Options& changed,
-                    const std::string& word) {
-    LibraryContender plain{setting};
+                    const std::string& word, const Options& base = {}) {
+    LibraryContender plain{setting, base};
     LibraryContender other{setting, changed};
     Latencies without;
     Latencies with;
@@ -145,13 +144,13 @@ void measure_option(benchmark::State& state, const Setting& setting, const Optio
 
 // The observer does nothing.
 void measure_observer(benchmark::State& state, const Setting& setting) {
-    Options options = patient_options();
+    Options options;
     options.observer = std::make_shared<Observer>();
-    measure_option(state, setting, options, "observed");
+    measure_option(state, setting, options, "observed", {.observer = nullptr});
 }
 
 void measure_will(benchmark::State& state, std::size_t nodes, const test::TemporaryDirectory& folder) {
-    Options options = patient_options();
+    Options options;
     options.will = will_in(folder.path());
     measure_option(state, {Path::unix_socket, Mode::fenced, nodes}, options, "covered");
 }

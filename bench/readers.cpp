@@ -20,7 +20,6 @@
 #include "latency.hpp"
 #include "length.hpp"
 #include "mixed.hpp"
-#include "patient.hpp"
 #include "race.hpp"
 #include "support/eventually.hpp"
 
@@ -43,7 +42,7 @@ double median_us(const Latencies& latencies) { return quantile(Latencies::sorted
 // so it goes to the nodes.
 void measure_uncontended(benchmark::State& state, Path path) {
     const int turn = path == Path::delayed ? 4 : 32;
-    Redlock locks = connect(path, patient_options());
+    Redlock locks = connect(path, {});
     const Resources to_write = Environment::fresh_resource();
     const Resources to_read = shared(Environment::fresh_resource());
     const auto cycle = [&](const Resources& resources) {

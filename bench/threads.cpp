@@ -28,7 +28,6 @@
 #include "environment.hpp"
 #include "latency.hpp"
 #include "length.hpp"
-#include "patient.hpp"
 #include "raw_sockets.hpp"
 #include "support/cluster.hpp"
 
@@ -166,7 +165,7 @@ struct Contest {
     };
 
     [[nodiscard]] Options options() const {
-        Options options = patient_options();
+        Options options;
         options.fencing = mode == Mode::fenced;
         return options;
     }

@@ -19,7 +19,6 @@
 
 #include "environment.hpp"
 #include "latency.hpp"
-#include "patient.hpp"
 #include "support/certificates.hpp"
 
 namespace redlock::bench {
@@ -100,7 +99,7 @@ class Contender {
 
    private:
     static Options options(bool fencing) {
-        Options options = patient_options();
+        Options options;
         options.fencing = fencing;
         options.tls = TlsNodes::instance().tls();
         return options;

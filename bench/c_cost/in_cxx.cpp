@@ -12,8 +12,7 @@ int main(int argc, char** argv) {
     if (arguments.size() != 6) return 2;
     const redlock::LockOptions how{.ttl = std::chrono::seconds{60},
                                    .wait = std::chrono::milliseconds{std::stoi(arguments[2])},
-                                   .renew = arguments[3] == "1",
-                                   .renew_limit = redlock::endless};
+                                   .renew = arguments[3] == "1"};
     const bool unlocks = arguments[4] == "1";
     const int cycles = std::stoi(arguments[5]);
     redlock::Redlock locks{redlock::Settings::from({{"nodes", arguments[1]}, {"environment", "no"}})};

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// This library with the recommended options and a thread per caller, for one_server.py. The first argument
+// This library with the default options and a thread per caller, for one_server.py. The first argument
 // says how a lock is released: "scope" or "unlock".
 #include <chrono>
 #include <string>
 #include <string_view>
 #include <utility>
 
-#include <redlock/production.hpp>
+#include <redlock/redlock.hpp>
 
 #include "../optimised.hpp"
 #include "worker.hpp"
@@ -18,8 +18,7 @@ using redlock::bench::Order;
 
 class Client {
    public:
-    Client(std::string_view uris, bool calls_unlock)
-        : locks_{uris, redlock::production_options()}, calls_unlock_{calls_unlock} {}
+    Client(std::string_view uris, bool calls_unlock) : locks_{uris}, calls_unlock_{calls_unlock} {}
 
     redlock::Lock lock(const std::string& resource) { return locks_.try_lock(resource, 10s).value(); }
 

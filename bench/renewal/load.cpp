@@ -103,10 +103,7 @@ Outcome watch(const std::vector<Lock>& held, const LaterThreads& client) {
 bool works(std::size_t load) {
     test::Cluster cluster{5};
     const LaterThreads client;
-    Options options;
-    options.node_timeout = 500ms;  // the nodes run on the same processors
-    options.connect_timeout = 5s;
-    Redlock locks{cluster.uris(), options};
+    Redlock locks{cluster.uris()};
     const double heap_before = heap_kb();
     std::vector<Lock> held(load);
     Outcome outcome{.failure = "not granted in time"};

@@ -53,11 +53,9 @@ test::ServerOptions server_options(const SlowSetting& setting) {
 }
 
 std::deque<Redlock> connect(const std::vector<std::string>& uris, std::size_t count) {
-    Options options;
-    options.quorum_timeout = 1s;
     std::deque<Redlock> clients;
     for (std::size_t i = 0; i < count; ++i)
-        static_cast<void>(clients.emplace_back(uris, options).lock("connect", {.wait = 5s}).value());
+        static_cast<void>(clients.emplace_back(uris).lock("connect", {.wait = 5s}).value());
     return clients;
 }
 

@@ -25,9 +25,7 @@ class StormFleet {
     static constexpr int locks_each = 100;
 
     explicit StormFleet(const std::vector<std::string>& uris) {
-        Options options;
-        options.quorum_timeout = std::chrono::seconds{1};
-        for (std::size_t i = 0; i < size; ++i) hold_locks(clients_.emplace_back(uris, options));
+        for (std::size_t i = 0; i < size; ++i) hold_locks(clients_.emplace_back(uris));
         for (std::size_t i = 0; i < size; i += 10) elect(clients_[i]);
     }
 

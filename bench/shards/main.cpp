@@ -39,7 +39,7 @@ constexpr auto ttl = 2s;
 constexpr int coroutines = 100;
 constexpr int repetitions = 5;
 
-Options options() { return {.node_timeout = 500ms, .restart_quarantine = ttl + 5s, .connect_timeout = 5s}; }
+Options options() { return {.restart_quarantine = ttl + 5s}; }
 
 void wait_until_all_vote(Shards& shards) {
     const auto votes = [](const NodeStatus& node) { return node.state == NodeStatus::State::up; };

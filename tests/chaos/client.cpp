@@ -274,8 +274,6 @@ class Worker {
 
 Options client_options(const ClientSettings& settings) {
     Options options;
-    options.node_timeout = 150ms;
-    options.reconnect_max = 200ms;
     options.restart_quarantine = settings.quarantine;
     options.client_name = "chaos-" + std::to_string(settings.client);
     if (settings.has_will()) options.will = will_in(settings.wills);

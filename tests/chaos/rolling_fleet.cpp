@@ -54,10 +54,7 @@ Redlock& Fleet::new_client(Options options) {
 }
 
 const Lock& Fleet::hold(const std::string& kind, Redlock& client, const Resources& resources) {
-    const LockOptions how{.ttl = settings_.ttl,
-                          .wait = test::patience + settings_.quarantine,
-                          .renew = true,
-                          .renew_limit = forever};
+    const LockOptions how{.ttl = settings_.ttl, .wait = test::patience + settings_.quarantine, .renew = true};
     Lock lock = client.lock(resources, how).value();
     std::stop_token lost = lock.lost();
     holders_.push_back({kind, std::move(lock), std::move(lost)});
@@ -132,10 +129,7 @@ void Fleet::elect() {
 }
 
 void Fleet::start_rivals() {
-    // A blocked thread may wake four times per node_timeout. With the default, 1,000 of them fill two cores.
-    Options options;
-    options.node_timeout = 1s;
-    const std::vector<Redlock*> clients{&new_client(options), &new_client(options)};
+    const std::vector<Redlock*> clients{&new_client({}), &new_client({})};
     for (const Resources& resources : awaited_) {
         Redlock& client = *clients[waiters_.size() % clients.size()];
         waiters_.emplace_back([this, &client, &resources] { wait_for(client, resources); });
