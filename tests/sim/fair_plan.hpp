@@ -46,6 +46,7 @@ class FairPlanner {
         plan_.options.fencing = random_.chance(70);
         if (random_.chance(50)) plan_.options.pass_limit = milliseconds{0};
         if (random_.chance(50)) plan_.options.poll_share = 0;
+        plan_.restore_defaults();
         kind_ = static_cast<Kind>(random_.below(4));
         if (kind_ == Kind::permits) permits_ = static_cast<std::uint32_t>(random_.between(1, 3));
         is_overloaded_ = random_.one_in(8);

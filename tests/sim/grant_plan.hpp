@@ -49,6 +49,7 @@ class GrantPlanner {
         plan_.options.fencing = random_.chance(90);
         if (random_.chance(30)) plan_.options.pass_limit = milliseconds{0};
         if (random_.chance(70)) plan_.options.poll_share = 0;
+        plan_.restore_defaults();
         plan_.delay = draw_distances(plan_, random_, milliseconds{60}) / 16;
         is_cold_ = random_.one_in(5);
     }

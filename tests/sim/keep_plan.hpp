@@ -80,10 +80,12 @@ class KeepPlanner {
         options.connect_timeout = random_.spread(4 * options.node_timeout, milliseconds{2000});
         options.reconnect_max = random_.spread(milliseconds{10}, milliseconds{2000});
         if (plan_.seed % 3 == 1) options.reconnect_max = Options{}.reconnect_max;
-        if (has_long_outages()) options.reconnect_max = 20 * plan_.ttl;
         options.pass_limit = options.node_timeout;
         options.retry.base = plan_.ttl / random_.spread(2, 32);
         options.retry.cap = plan_.ttl / random_.between(1, 2);
+        if (plan_.keeps_defaults()) plan_.ttl = plan_.ttl_max = std::max(plan_.ttl, milliseconds{3000});
+        plan_.restore_defaults();
+        if (has_long_outages()) options.reconnect_max = 20 * plan_.ttl;
         if (random_.chance(50)) options.restart_quarantine = plan_.ttl;
         const std::chrono::microseconds longest = std::chrono::microseconds{options.node_timeout} / 16;
         plan_.delay = random_.spread(std::chrono::microseconds{50}, longest);

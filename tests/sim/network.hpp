@@ -208,7 +208,6 @@ class Network {
     struct Latest {
         ConnectionId for_requests = no_connection;
         ConnectionId subscribed = no_connection;
-        ConnectionId served = 0;  ///< the newest on which a request has run
     };
     struct Ghost {
         std::uint32_t node;
@@ -420,12 +419,9 @@ class Network {
         }
     }
 
-    [[nodiscard]] Blame blame_for(ConnectionId id) {
-        if (id == no_connection) return {Excuse::repeated_request, excuse_for_cut(words_, plan_)};
-        const Connection& connection = connections_[id];
-        ConnectionId& served = latest(connection.client, connection.node).served;
-        served = std::max(served, id);
-        return connection.is_client_open ? Blame{} : blame_for_late(words_, plan_, id < served);
+    [[nodiscard]] Blame blame_for(ConnectionId id) const {
+        if (id == no_connection) return {Excuse::repeated_request};
+        return connections_[id].is_client_open ? Blame{} : blame_for_late(plan_);
     }
 
     /// A node serves one request at a time, so the next reply waits until this request is done.

@@ -107,8 +107,6 @@ class NetworkPlanner {
         plan_.exits = true;
         const bool resets = random_.chance(50);
         forget(plan_.calls.front().hold * 3 / 4, resets);
-        if (plan_.longest_round_trip() > milliseconds{5} || random_.chance(30))
-            plan_.options.close_timeout = milliseconds{1000};
     }
 
     /// Each call meets another node's downtime, in which that node refuses connections or answers nothing.

@@ -356,17 +356,9 @@ class SimNode {
     return what == "release" || what == "leave" || is_native_delete(what) ? token_of(words) : "";
 }
 
-/// Returns the excuse if this request undoes a later, longer extension. With fencing there is none, because
-/// the counter must refuse it.
-[[nodiscard]] inline std::optional<Excuse> excuse_for_cut(ModelRedis::Words words, const Plan& plan) {
-    return given(!plan.options.fencing && words.back() == "exactly", Excuse::late_shortening);
-}
-
-/// Returns the excuses for a request that runs after the client has closed its connection. If it
-/// `is_overtaken` by a request on a newer one, it may undo a longer extension.
-[[nodiscard]] inline Blame blame_for_late(ModelRedis::Words words, const Plan& plan, bool is_overtaken) {
-    if (!plan.hides_run_ids) return {Excuse::late_request};
-    return {Excuse::unkillable_request, is_overtaken ? excuse_for_cut(words, plan) : std::nullopt};
+/// Returns the excuse for a request that runs after the client has closed its connection.
+[[nodiscard]] inline Blame blame_for_late(const Plan& plan) {
+    return {plan.hides_run_ids ? Excuse::unkillable_request : Excuse::late_request};
 }
 
 [[nodiscard]] inline std::string text_of(const ModelReply& reply) {

@@ -288,7 +288,7 @@ struct Plan {
     Family family = Family::plain;
     std::uint64_t seed = 0;  ///< see Schedule::entropy()
     Broken broken = Broken::none;
-    Options options;
+    Options options{.owner = "", .observer = nullptr};  ///< see options_of()
     std::uint32_t node_count = 5;
     std::uint32_t client_count = 3;
     std::array<std::uint32_t, clients_max> worker_count{};
@@ -340,7 +340,7 @@ struct Plan {
     std::uint32_t failures_allowed = 0;  ///< for a Survivor, like the next two
     bool renews = false;
     bool exits = false;    ///< it leaves the release to the destructors
-    bool has_log = false;  ///< the clients have an observer, as in production
+    bool has_log = false;  ///< the clients have an observer and an owner, as by default
     /// Only the properties for which is_of_safety() is true count, and `running`. See tests/boundary.
     bool checks_safety_alone = false;
 
@@ -355,11 +355,22 @@ struct Plan {
     [[nodiscard]] bool has_moving_members() const noexcept { return family == Family::moving; }
     [[nodiscard]] bool has_readers() const noexcept { return family == Family::readers; }
 
+    /// Most schedules set no option, unless their family or a fault needs one. With this stream, the rare
+    /// seeds of replays_test.cpp draw their options.
+    [[nodiscard]] bool keeps_defaults() const { return Random{seed, 3'336'423}.chance(60); }
+
+    /// Undoes the options that a planner has drawn so far, if the plan keeps_defaults().
+    void restore_defaults() {
+        if (keeps_defaults()) options = Plan{}.options;
+    }
+
     /// The clients' values of fence_ttl differ.
     [[nodiscard]] Options options_of(std::uint32_t client) const {
         Options own = options;
-        own.fence_ttl *= 1 + client % 3;
-        if (has_log) own.observer = log_to([](Level, std::string_view) {}, Level::warning);
+        if (!keeps_defaults()) own.fence_ttl *= 1 + client % 3;
+        if (!has_log) return own;
+        own.observer = log_to([](Level, std::string_view) {}, Level::warning);
+        own.owner = "a:" + std::to_string(client);  // timelines show only six characters of a token
         return own;
     }
 
@@ -383,9 +394,7 @@ struct Plan {
     }
     /// Returns how long a round of a call without a wait may take, however far away the nodes seem.
     [[nodiscard]] milliseconds patience() const noexcept {
-        const bool adapts = options.node_timeout == Options{}.node_timeout;
-        return std::max(options.node_timeout,
-                        options.quorum_timeout.value_or(milliseconds{adapts ? 1000 : 0}));
+        return std::max(options.node_timeout, *options.quorum_timeout);
     }
     [[nodiscard]] bool has_secrets() const noexcept { return !wiring.password.empty(); }
     /// Returns true if there are no faults, every node votes, and every release notifies.
@@ -471,7 +480,7 @@ class Planner {
         draw_slews();
         draw_tight_quarantine();
         plan_.is_slewed_first = Random{plan_.seed, 5001}.chance(50);
-        if (Random random{plan_.seed, 5002}; random.one_in(8))
+        if (Random random{plan_.seed, 5002}; !plan_.keeps_defaults() && random.one_in(3))
             plan_.options.quorum_timeout = random.spread(milliseconds{1}, milliseconds{2000});
         if (plan_.family == Family::native) draw_native_deletes();
         return std::move(plan_);
@@ -527,6 +536,7 @@ class Planner {
         options.retry.cap =
             std::max({options.retry.base, plan_.ttl / random_.between(1, 4), 4 * options.node_timeout});
         options.retry.multiplier = 4;
+        if (!plan_.hoards) plan_.restore_defaults();
         if (plan_.decides) {
             options.retry.decide = [bound = options.retry.cap](std::uint32_t attempts, const Failure&) {
                 return milliseconds{1} + bound * (attempts % 3) / 2;
@@ -541,12 +551,17 @@ class Planner {
     void draw_clocks() {
         const bool is_wild = plan_.broken == Broken::drift;
         const std::int64_t bound = is_wild ? 100'000 : random_.chance(50) ? 5000 : 0;
+        // Within a schedule, such drift would exceed half of a short fence_ttl, and bar every client.
+        if (bound != 0) plan_.options.fence_ttl = Plan{}.options.fence_ttl;
         for (auto& ppm : plan_.node_ppm) ppm = draw_drift(bound);
         const bool is_true = random_.chance(50);
         for (auto& ppm : working(plan_.client_ppm)) ppm = is_true && !is_wild ? 0 : draw_drift(bound);
         if (is_true) return;
         constexpr std::int64_t ten_days_us = 864'000'000'000;
-        for (auto& skew : working(plan_.wall_skew_us)) skew = random_.either_way(ten_days_us);
+        // A client whose clock is far off gets no fenced lock.
+        const std::int64_t near_us = plan_.options.fence_ttl / std::chrono::microseconds{4};
+        const std::int64_t most_us = Random{plan_.seed, 5004}.one_in(8) ? ten_days_us : near_us;
+        for (auto& skew : working(plan_.wall_skew_us)) skew = random_.either_way(most_us);
     }
 
     /// Slews as steeply as a kernel can, which exceeds any permitted drift. The other reading compensates.

@@ -47,6 +47,18 @@ void replay_with_any_seed(Plan plan, Excuse excuse) {
     FAIL() << "no seed uses " << to_string(excuse);
 }
 
+// For a mark that very few worlds lead to: runs one such world with many different delays.
+void replay_with_any_seed(Plan plan, std::string_view mark) {
+    bool has_reached_mark = false;
+    for (int i = 0; i < 2000 && !has_reached_mark; ++i, ++plan.seed) {
+        const Outcome outcome = run(plan);
+        ASSERT_FALSE(outcome.violation) << i << ": " << outcome.violation->what;
+        has_reached_mark = outcome.marks.contains(mark);
+    }
+    if (!has_assertions) GTEST_SKIP() << "marks need REDLOCK_ASSERTIONS";
+    EXPECT_TRUE(has_reached_mark);
+}
+
 TEST(Replay, R44_a_node_that_flaps_does_not_fill_the_backlog_of_one_that_hangs) {
     replay({Family::clusters, 4581}, "announcement_postponed");
 }
@@ -122,7 +134,7 @@ TEST(Replay, R12_a_holder_unlocks_a_lock_that_it_has_lost) {
         const Outcome outcome = run(plan, /*with_timeline=*/true);
         if (!outcome.marks.contains("holder_unlocks_lost_lock")) continue;
         EXPECT_FALSE(outcome.violation) << "seed " << plan.seed;
-        EXPECT_THAT(outcome.timeline, ::testing::ContainsRegex("released [0-9a-f]+: lost"));
+        EXPECT_THAT(outcome.timeline, ::testing::ContainsRegex("released [^ ]+: lost"));
         return;
     }
     FAIL() << "no seed loses a lock";
@@ -140,7 +152,7 @@ TEST(Replay, R51_waiters_that_have_split_a_permit_soon_check_again) {
 
 // The node that decides the race logs in during a round of the tie-break.
 TEST(Replay, R39_a_tie_break_has_time_for_a_far_node_that_logs_in_late) {
-    replay({Family::granting, 7'190'136}, "tie_break_gains_time");
+    replay({Family::granting, 101'163}, "tie_break_gains_time");
 }
 
 // By chance alone, the two would choose the same permit until their waits are over.
@@ -158,18 +170,9 @@ TEST(Replay, R56_a_reader_with_a_short_wait_asks_although_another_has_failed) {
     replay({Family::granting, 13'051'221}, "short_reader_after_failure");
 }
 
-// The call has been queued since before the far nodes logged in. Very few worlds lead there, so this one runs
-// with many different delays.
+// The call has been queued since before the far nodes logged in.
 TEST(Replay, R55_far_nodes_do_not_seem_silent_to_an_early_waiter) {
-    Plan plan = plan_of({Family::granting, 13'862'702});
-    bool has_reached_mark = false;
-    for (int i = 0; i < 2000 && !has_reached_mark; ++i, ++plan.seed) {
-        const Outcome outcome = run(plan);
-        ASSERT_FALSE(outcome.violation) << i << ": " << outcome.violation->what;
-        has_reached_mark = outcome.marks.contains("budget_older_than_far_login");
-    }
-    if (!has_assertions) GTEST_SKIP() << "marks need REDLOCK_ASSERTIONS";
-    EXPECT_TRUE(has_reached_mark);
+    replay_with_any_seed(plan_of({Family::granting, 13'862'702}), "budget_older_than_far_login");
 }
 
 TEST(Replay, a_writer_that_is_back_in_line_after_decide_passes_its_notice_on) {
@@ -181,12 +184,14 @@ TEST(Replay, a_first_attempt_under_decide_stops_chasing_a_busy_permit) {
 }
 
 TEST(Replay, the_request_of_a_reader_that_detaches_is_no_repair) {
-    replay({Family::keeping, 168'338'665'517}, "detach_beside_closed_node");
+    replay({Family::keeping, 103'942}, "detach_beside_closed_node");
 }
 
 // One client is ten times as far from a node as the others, and there is no node to spare.
 TEST(Replay, a_race_may_stay_undecided_if_the_patience_is_too_short_for_the_farthest_contender) {
-    replay_with_any_seed(race_after(plan_of({Family::granting, 13'689'860})), Excuse::far_contender);
+    Plan race = race_after(plan_of({Family::granting, 13'689'860}));
+    race.options.quorum_timeout = race.options.node_timeout;
+    replay_with_any_seed(race, Excuse::far_contender);
 }
 
 }  // namespace

@@ -71,7 +71,7 @@ Plan draw(const Schedule& schedule) {
 
 Plan plan_of(const Schedule& schedule) {
     Plan plan = draw(schedule);
-    plan.has_log = Random{plan.seed, 8500}.one_in(2);
+    plan.has_log = plan.keeps_defaults() || Random{plan.seed, 8500}.one_in(2);
     return plan;
 }
 

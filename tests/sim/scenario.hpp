@@ -109,7 +109,7 @@ class Scenario {
         Plan plan;
         plan.options.restart_quarantine = setup.quarantine;
         plan.options.notify = setup.notify;
-        plan.options.node_timeout = setup.node_timeout;
+        plan.options.quorum_timeout = plan.options.node_timeout = setup.node_timeout;
         plan.node_count = setup.nodes;
         plan.client_count = setup.clients;
         plan.loads_scripts = true;

@@ -53,10 +53,10 @@ const std::vector<Amount>& amounts() {
         {Family::plain, Depth::messages, 2000, 18'000, {{abandoned, 838}, {client_crashed, 37},
             {old_data, 55}, {clock_set_back, 3}, {repeated_request, 37}, {late_request, 7},
             {unkillable_request, 2}, {delist_refused, 226}, {delist_lost, 203}, {delist_dropped, 6},
-            {adopted_twice, 475}, {counter_lost, 129}, {late_shortening, 41}}},
+            {adopted_twice, 475}, {counter_lost, 129}}},
         {Family::plain, Depth::streams, 500, 3500, {{abandoned, 68}, {client_crashed, 4}, {old_data, 8},
             {clock_set_back, 2}, {wrong_server, 1}, {delist_refused, 12}, {delist_lost, 25},
-            {delist_dropped, 1}, {adopted_twice, 67}, {counter_lost, 19}, {late_shortening, 11}}},
+            {delist_dropped, 1}, {adopted_twice, 67}, {counter_lost, 19}}},
         {Family::native, Depth::messages, 400, 1600, {{abandoned, 88}, {client_crashed, 5}, {old_data, 3},
             {clock_set_back, 1}, {repeated_request, 7}, {delist_refused, 8}, {delist_lost, 4},
             {adopted_twice, 47}, {counter_lost, 9}}},
@@ -65,7 +65,7 @@ const std::vector<Amount>& amounts() {
         {Family::readers, Depth::messages, 1000, 2000, {{abandoned, 189}, {client_crashed, 6},
             {old_data, 6}, {clock_set_back, 1}, {repeated_request, 7}, {late_request, 1},
             {unkillable_request, 1}, {delist_refused, 30}, {delist_lost, 38}, {adopted_twice, 33},
-            {counter_lost, 17}, {late_shortening, 2}}},
+            {counter_lost, 17}}},
         {Family::readers, Depth::streams, 200, 400, {{abandoned, 20}, {client_crashed, 1}, {old_data, 1},
             {clock_set_back, 1}, {wrong_server, 1}, {delist_lost, 3}, {adopted_twice, 8}, {counter_lost, 7}}},
         {Family::keeping, Depth::messages, 300, 2700, {{old_data, 7}, {delist_refused, 10},
@@ -254,7 +254,6 @@ std::optional<Violation> violation_beside(Fault::Kind kind, std::uint64_t seed, 
     plan.operation_count = 30;
     plan.is_hot = plan.holds_to_the_end = plan.hands_over = plan.hides_run_ids = plan.ends_with_race = false;
     if (kind == Fault::Kind::crash_undo) plan.options.restart_quarantine = plan.ttl_max;
-    if (kind == Fault::Kind::duplicate) plan.options.fencing = false;  // only then can a request cut a lease
     plan.faults.clear();
     for (std::uint32_t i = 1; i <= (kind == Fault::Kind::duplicate ? 2000 : 1); ++i)
         plan.faults.push_back(
@@ -295,24 +294,6 @@ TEST(Excuses, cover_only_a_head_start_that_a_process_without_fencing_waits_out) 
     EXPECT_TRUE(is_excused(false, milliseconds{90}));
     EXPECT_FALSE(is_excused(true, milliseconds{90}));
     EXPECT_FALSE(is_excused(false, milliseconds{250}));
-}
-
-// Once a repeated request has cut one lease short, the node drops the keys of all later ones.
-TEST(Excuses, do_not_cover_a_second_holder_beside_another_lease) {
-    std::optional<Violation> violation;
-    for (std::uint64_t seed = 1; !violation; ++seed) {
-        ASSERT_LT(seed, 1000U) << "no second holder was found";
-        std::string shortened;
-        bool was_cut = false;
-        violation =
-            violation_beside(Fault::Kind::duplicate, seed, [&](SimNode& node, ModelRedis::Words words) {
-                was_cut = was_cut ||
-                          node.excuse_for(shortened, [](const Mishap& mishap) { return mishap.is_cut(); });
-                if (words.back() == "exactly") shortened = token_of(words);
-                if (was_cut && name_of(words) == "acquire") node.redis().store().erase("red");
-            });
-        if (violation && violation->property != Property::exclusion) violation.reset();
-    }
 }
 
 // ---- the simulator itself ---------------------------------------------------------------------------------

@@ -34,7 +34,7 @@ class Survivor {
         client_.locker_.release_in_background(kept_);
         client_.engine_.drain(began + options.node_timeout);
         client_.transport().block_with(nullptr);
-        client_.check_bound("the exit", began, options.close_timeout.value_or(options.node_timeout));
+        client_.check_bound("the exit", began, *options.close_timeout);
 
         std::uint32_t free = 0;
         for (SimNode& node : client_.network_.nodes()) {

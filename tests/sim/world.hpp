@@ -98,6 +98,7 @@ class World {
         // An old connection to another node's server yields to that node's own connection after 10 s.
         if (!history_.violation()) settle(std::chrono::seconds{plan_.has(Fault::Kind::moved) ? 10 : 0});
         if (!history_.violation()) check_orphans();
+        synchronise_clocks();
         if (!history_.violation()) check_progress();
         if (!history_.violation() && plan_.depth == Depth::streams) check_service();
         has_everybody_connected_ = true;
@@ -304,6 +305,14 @@ class World {
         const int times =
             plan_.has(Fault::Kind::failover) || plan_.has(Fault::Kind::migration) || is_promoted ? 2 : 1;
         return times * plan_.options.restart_quarantine.value_or(std::chrono::milliseconds{0}) * 10 / 9;
+    }
+
+    /// A client whose wall clock is far from the nodes' gets no lock, so that fault must end too.
+    void synchronise_clocks() {
+        std::vector<std::int64_t> times;
+        for (const SimNode& node : network_.nodes()) times.push_back(node.wall_us());
+        std::ranges::sort(times);
+        for (Client& client : clients_) client.correct_wall_clock(times[times.size() / 2]);
     }
 
     /// When all leftover keys have expired and all quarantines are over, some client gets the lock.

@@ -555,12 +555,10 @@ class Network {
         const bool has_keys = words_[0] == "SET" || (words_[0].starts_with("EVAL") && words_[2] != "0");
         if (has_keys && session.decoy && is_stranger(*session.decoy))
             report(Property::only_ours, "a client wrote to a server outside the cluster");
-        ConnectionId& served = served_[connection.client * Plan::nodes_max + connection.node];
-        Blame blame = is_late ? blame_for_late(words_, plan_, id < served) : Blame{};
+        Blame blame = is_late ? blame_for_late(plan_) : Blame{};
         if (connection.server != connection.node) blame.longer = Excuse::wrong_server;
         Answer answer;
         nodes_[connection.server].record(blame, words_, [&] { answer = server.answer(session, words_); });
-        if (session.has_served) served = std::max(served, id);
         if (session.has_served) check_request(connection, is_late);
         const bool is_refused = answer.bytes.starts_with('-');
         connection.traffic.on_served(nodes_[connection.server], words_, is_refused, plan_.options.backlog);
@@ -826,7 +824,6 @@ class Network {
     std::array<Instant, Plan::nodes_max> moved_until_{};
     std::array<Instant, std::size_t{Plan::clients_max} * Plan::nodes_max> turned_away_at_{};
     /// For each link, the newest connection on which a request has run.
-    std::array<ConnectionId, std::size_t{Plan::clients_max} * Plan::nodes_max> served_{};
     std::vector<std::string_view> words_;
     std::optional<std::pair<Property, std::string>> breach_;
     std::size_t strangers_ = 0;
