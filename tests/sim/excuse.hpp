@@ -35,7 +35,6 @@ enum class Excuse : std::uint8_t {
     reader_elsewhere,
     second_busy_process,
     far_contender,
-    first_delay,
     broken_on_purpose,
 };
 
@@ -62,7 +61,6 @@ inline constexpr auto excuse_names = std::to_array<std::string_view>({"abandoned
                                                                       "reader_elsewhere",
                                                                       "second_busy_process",
                                                                       "far_contender",
-                                                                      "first_delay",
                                                                       "broken_on_purpose"});
 static_assert(excuse_names.size() == static_cast<std::size_t>(Excuse::broken_on_purpose) + 1);
 

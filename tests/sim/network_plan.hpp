@@ -81,7 +81,6 @@ class NetworkPlanner {
 
     /// A partition this short costs one resend.
     void delay_calls(Kind kind) {
-        plan_.failures_allowed = 1;
         for (const Plan::Call& call : plan_.calls) {
             const Instant at = draw_step(call);
             const Instant lasts =

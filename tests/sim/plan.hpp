@@ -329,18 +329,17 @@ struct Plan {
     /// Calls of client 0 for a pool of one. The first holds permit 0 during the visit, and the second waits.
     std::uint32_t small_pool_calls = 0;
     Kept kept = Kept::writers;
-    Instant poll_pause{0};               ///< the longest pause of a rival between two calls
-    Instant holds_until{0};              ///< when the holders of kept locks let go
-    std::uint32_t crowd = 0;             ///< this many more rivals poll without a rest after the first outage
-    std::uint32_t lock_count = 1;        ///< in a large world
-    std::uint32_t lock_width = 1;        ///< the resources of each
-    Instant service_time{0};             ///< how long a node works on each resource of a request
-    Instant taken_over{0};               ///< the locks are taken evenly over this time; if 0, at once
-    std::uint32_t locks_served = 0;      ///< how many must be kept while the nodes' rate is low
-    std::uint32_t failures_allowed = 0;  ///< for a Survivor, like the next two
-    bool renews = false;
-    bool exits = false;    ///< it leaves the release to the destructors
-    bool has_log = false;  ///< the clients have an observer and an owner, as by default
+    Instant poll_pause{0};           ///< the longest pause of a rival between two calls
+    Instant holds_until{0};          ///< when the holders of kept locks let go
+    std::uint32_t crowd = 0;         ///< this many more rivals poll without a rest after the first outage
+    std::uint32_t lock_count = 1;    ///< in a large world
+    std::uint32_t lock_width = 1;    ///< the resources of each
+    Instant service_time{0};         ///< how long a node works on each resource of a request
+    Instant taken_over{0};           ///< the locks are taken evenly over this time; if 0, at once
+    std::uint32_t locks_served = 0;  ///< how many must be kept while the nodes' rate is low
+    bool renews = false;             ///< for a Survivor, like the next
+    bool exits = false;              ///< it leaves the release to the destructors
+    bool has_log = false;            ///< the clients have an observer and an owner, as by default
     /// Only the properties for which is_of_safety() is true count, and `running`. See tests/boundary.
     bool checks_safety_alone = false;
 

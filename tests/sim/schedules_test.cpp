@@ -78,7 +78,7 @@ const std::vector<Amount>& amounts() {
         {Family::clusters, Depth::streams, 100, 400, {{abandoned, 4}, {old_data, 2}, {delist_lost, 1},
             {counter_lost, 5}}},
         {Family::moving, Depth::streams, 100, 0, {{counter_lost, 2}}},
-        {Family::network, Depth::streams, 160, 2000, {{first_delay, 524}}},
+        {Family::network, Depth::streams, 160, 2000, {}},
         {Family::large, Depth::messages, 4, 20, {}},
     };
     // clang-format on

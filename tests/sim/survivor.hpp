@@ -49,14 +49,8 @@ class Survivor {
     }
 
     void expect(bool has_succeeded, const std::string& what) {
-        if (has_succeeded || client_.is_over_) return;
-        const auto delays = [this, now = client_.network_.now()](const Fault& fault) {
-            return fault.at <= now && now <= fault.at + plan_.patience();
-        };
-        const bool is_first =
-            ++failures_ <= plan_.failures_allowed && std::ranges::any_of(plan_.faults, delays);
-        client_.history_.report_unless(given(is_first, Excuse::first_delay), Property::survives,
-                                       what + " has failed");
+        if (!has_succeeded && !client_.is_over_)
+            client_.history_.report(Property::survives, what + " has failed");
     }
 
     Task<bool> make(const Plan::Call& call) {
@@ -91,7 +85,6 @@ class Survivor {
     Client& client_;
     const Plan& plan_;
     SimLeasePtr kept_;
-    std::uint32_t failures_ = 0;
 };
 
 }  // namespace redlock::sim
