@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstddef>
@@ -113,6 +114,12 @@ TEST(Defaults, a_client_whose_clock_is_off_by_five_minutes_takes_no_lock_and_mov
     EXPECT_TRUE(got(Watched{{server.uri()}, {.fencing = false}, 1h}.locks.lock("plain", {.wait = patience})));
 }
 
+TEST(Defaults, a_wrong_clock_moves_no_counter_even_if_the_user_may_not_run_INFO) {
+    RedisServer server{{.tcp = true, .users = {"app on >x ~* +@all -@dangerous"}}};
+    EXPECT_FALSE(got(Watched{{server.tcp_uri("app:x")}, {}, 1h}.locks.try_lock("name", 10s)));
+    EXPECT_EQ(server.get("{name}:redlock-fence"), std::nullopt);
+}
+
 TEST(Defaults, a_first_call_without_a_wait_rides_out_a_stall) {
     RedisServer server;
     Redlock locks{server.uri()};
@@ -207,10 +214,15 @@ TEST(Defaults, what_a_daemon_prints_during_a_connect_does_not_reach_redis) {
             for (int fd = 0; !stop.stop_requested(); fd = (fd + 1) % 3)
                 ::send(fd, line.data(), line.size(), MSG_NOSIGNAL);
         }};
-        for (int i = 0; i < 200; ++i) {
-            if (!got(Redlock{server.uri()}.lock("name", {.wait = patience}))) return false;
-        }
-        return true;
+        std::atomic<int> granted{0};
+        const auto connect = [&] {
+            for (int i = 0; i < 100; ++i)
+                granted += got(Redlock{server.uri()}.lock("name", {.wait = patience})) ? 1 : 0;
+        };
+        for (std::jthread& thread :
+             std::array{std::jthread{connect}, std::jthread{connect}, std::jthread{connect}})
+            thread.join();
+        return granted == 300;
     }));
     EXPECT_EQ(server.get("printed"), std::nullopt);
 }

@@ -5,9 +5,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include <array>
 #include <cerrno>
-#include <cstddef>
 #include <utility>
 
 #include "redlock/detail/base/system_errors.hpp"
@@ -56,24 +54,5 @@ class Descriptor {
    private:
     int fd_ = -1;
 };
-
-/// Returns the result of `open`, which is a new descriptor or -1, but never 0, 1 or 2. If the program has
-/// closed those, it may still print to them or replace them. Open every lasting descriptor this way.
-template <class Open>
-[[nodiscard]] int above_standard(const Open& open) {
-    std::array<Descriptor, STDERR_FILENO + 1> placeholders;
-    const auto skip_standard = [&placeholders](const auto& next) {
-        int fd = next();
-        for (; fd >= 0 && fd <= STDERR_FILENO; fd = next())
-            placeholders[static_cast<std::size_t>(fd)] = Descriptor{fd};
-        return fd;
-    };
-    // Another thread may print at any moment, so a descriptor that takes no writes goes first.
-    const auto is_closed = [](int fd) { return ::fcntl(fd, F_GETFD) < 0; };
-    if (is_closed(STDIN_FILENO) || is_closed(STDOUT_FILENO) || is_closed(STDERR_FILENO)) {
-        const Descriptor spare{skip_standard([] { return ::open("/", O_RDONLY | O_CLOEXEC); })};
-    }
-    return skip_standard(open);
-}
 
 }}}  // namespace redlock::detail

@@ -19,6 +19,7 @@
 
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/small_vector.hpp"
+#include "redlock/detail/platform/above_standard.hpp"
 #include "redlock/detail/platform/descriptor.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail { namespace on_linux {

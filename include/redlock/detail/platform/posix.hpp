@@ -20,6 +20,7 @@
 
 #include "redlock/detail/base/as_size.hpp"
 #include "redlock/detail/base/threads.hpp"
+#include "redlock/detail/platform/above_standard.hpp"
 #include "redlock/detail/platform/descriptor.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail { namespace on_posix {

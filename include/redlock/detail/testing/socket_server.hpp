@@ -24,6 +24,7 @@
 
 #include "redlock/clock.hpp"
 #include "redlock/detail/base/threads.hpp"
+#include "redlock/detail/platform/above_standard.hpp"
 #include "redlock/detail/platform/descriptor.hpp"
 #include "redlock/detail/platform/platform.hpp"
 #include "redlock/detail/platform/sockets.hpp"

@@ -24,6 +24,7 @@
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/hash.hpp"
 #include "redlock/detail/base/system_errors.hpp"
+#include "redlock/detail/platform/above_standard.hpp"
 #include "redlock/detail/platform/descriptor.hpp"
 #include "redlock/detail/will/format.hpp"
 

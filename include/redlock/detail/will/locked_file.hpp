@@ -20,6 +20,7 @@
 
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/system_errors.hpp"
+#include "redlock/detail/platform/above_standard.hpp"
 #include "redlock/detail/platform/descriptor.hpp"
 #include "redlock/detail/will/file_system.hpp"
 #include "redlock/detail/will/format.hpp"
