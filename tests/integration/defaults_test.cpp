@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -32,6 +33,7 @@
 #include <redlock/will.hpp>
 
 #include "integration/fencing_parts.hpp"
+#include "integration/own_process.hpp"
 #include "support/delay_proxy.hpp"
 #include "support/eventually.hpp"
 #include "support/got.hpp"
@@ -191,40 +193,41 @@ void close_standard_descriptors() {
 }
 
 TEST(Defaults, no_descriptor_of_ours_is_a_standard_one) {
-    RedisServer server{{.tcp = true}};
-    const TemporaryDirectory wills;
-    for (const std::string& uri : {server.uri(), server.tcp_uri()}) {
-        EXPECT_TRUE(holds_in_child([&] {
-            close_standard_descriptors();
+    in_own_process([] {
+        const RedisServer server{{.tcp = true}};
+        const TemporaryDirectory wills;
+        close_standard_descriptors();
+        for (const std::string& uri : {server.uri(), server.tcp_uri()}) {
             Redlock locks{uri, {.will = will_in(wills.file("wills"))}};
             Redlock waiter{uri};
             const auto lock = locks.lock(uri, {.wait = patience, .renew = true});
-            return lock && !got(waiter.lock(uri, {.wait = 200ms})) && locks.native_handle() > STDERR_FILENO &&
-                   eventually(patience, are_standard_descriptors_closed);
-        })) << uri;
-    }
+            EXPECT_TRUE(lock);
+            EXPECT_FALSE(got(waiter.lock(uri, {.wait = 200ms})));
+            EXPECT_GT(locks.native_handle(), STDERR_FILENO);
+            EXPECT_TRUE(eventually(patience, are_standard_descriptors_closed));
+        }
+    });
 }
 
 TEST(Defaults, what_a_daemon_prints_during_a_connect_does_not_reach_redis) {
-    RedisServer server;
-    EXPECT_TRUE(holds_in_child([&] {
+    in_own_process([] {
+        RedisServer server;
+        ASSERT_EQ(server.get("printed"), std::nullopt);
         close_standard_descriptors();
-        const std::jthread printer{[](const std::stop_token& stop) {
+        std::jthread printer{[](const std::stop_token& stop) {
             constexpr std::string_view line = "SET printed 1\r\n";
-            for (int fd = 0; !stop.stop_requested(); fd = (fd + 1) % 3)
-                ::send(fd, line.data(), line.size(), MSG_NOSIGNAL);
+            for (int fd = 0; !stop.stop_requested(); fd = (fd + 1) % 3)  // TSan would report send() as a race
+                ::syscall(SYS_sendto, fd, line.data(), line.size(), MSG_NOSIGNAL, nullptr, 0);
         }};
-        std::atomic<int> granted{0};
         const auto connect = [&] {
             for (int i = 0; i < 100; ++i)
-                granted += got(Redlock{server.uri()}.lock("name", {.wait = patience})) ? 1 : 0;
+                EXPECT_TRUE(got(Redlock{server.uri()}.lock("name", {.wait = patience})));
         };
-        for (std::jthread& thread :
-             std::array{std::jthread{connect}, std::jthread{connect}, std::jthread{connect}})
-            thread.join();
-        return granted == 300;
-    }));
-    EXPECT_EQ(server.get("printed"), std::nullopt);
+        std::array threads{std::jthread{connect}, std::jthread{connect}, std::jthread{connect}};
+        for (std::jthread& thread : threads) thread.join();
+        printer = {};
+        EXPECT_EQ(server.get("printed"), std::nullopt);
+    });
 }
 
 TEST(Defaults, the_log_stays_out_of_a_file_that_a_daemon_opens_later) {

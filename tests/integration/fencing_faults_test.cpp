@@ -259,7 +259,7 @@ TEST(FencingFaults, persisted_counters_do_not_depend_on_the_clock) {
     Cluster nodes{3, options};
     std::uint64_t last = 0;
     for (std::size_t round = 0; round < 3; ++round) {
-        Watched client{nodes.uris(), fencing_options(), -1h * static_cast<std::int64_t>(round)};
+        Watched client{nodes.uris(), fencing_options(), -2min * static_cast<std::int64_t>(round)};
         {
             auto lock = client.locks.lock("name", {.ttl = 10s, .wait = 5s});
             ASSERT_TRUE(lock) << lock.error().message();

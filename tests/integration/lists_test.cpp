@@ -59,7 +59,8 @@ TEST_F(Lists, R44_exchanging_a_node_in_one_step_gives_two_holders_and_is_caught)
     const CheckReport before = new_list.check().value();
     EXPECT_EQ(before.findings.at(0).code, Finding::Code::other_list) << before;
     EXPECT_EQ(before.findings.at(0).severity, Severity::error);
-    EXPECT_THAT(before.findings.at(0).what, HasSubstr("the client 'old' uses another list of 5 nodes"));
+    EXPECT_THAT(before.findings.at(0).what,
+                HasSubstr("the client 'old@" + old_list.options().owner + "' uses another list of 5 nodes"));
     EXPECT_FALSE(finding_of(old_list, Finding::Code::other_list)) << "check() must not announce its list";
 
     for (const HeldKind& held : first) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Collects what the process writes to standard error, as the log of the recommended options does.
+// Collects what the process writes to standard error, as the default log does.
 #pragma once
 
 #include <fcntl.h>
