@@ -68,7 +68,8 @@ void run(redlock::Redlock& locks, redlock::Lock& lock, const std::string& comman
 }  // namespace
 
 int main(int argc, char** argv) {
-    redlock::Options options{.node_timeout = 20s, .connect_timeout = 20s};
+    // The tests move the clocks by up to a day.
+    redlock::Options options{.node_timeout = 20s, .fence_ttl = 72h, .connect_timeout = 20s};
     for (int i = 2; i < argc; ++i) {
         const std::string flag = argv[i];
         if (flag == "never_polls") {

@@ -384,7 +384,7 @@ TEST(TestNodes, serve_a_forked_child_and_survive_its_destructors) {
     EXPECT_TRUE(got(Redlock{nodes->uris(), patient()}.try_lock("b", 60s)));
 }
 
-TEST(TestNodes, take_no_standard_descriptor_that_the_program_has_closed) {
+TEST(TestNodes, take_no_standard_descriptor_that_a_forked_child_has_closed) {
 #if REDLOCK_TEST_IS_SANITIZED
     GTEST_SKIP() << "the sanitizers do not support a fork with threads";
 #endif

@@ -216,7 +216,8 @@ class Server {
         }
         if (auto reply = cluster ? cluster->route(session.member, words) : std::nullopt)
             return {resp_of(*reply)};
-        session.has_served = session.has_served || (name != "SCRIPT" && name_of(words) != "mark");
+        session.has_served =
+            session.has_served || (name != "SCRIPT" && name != "TIME" && name_of(words) != "mark");
         return {resp_of(node_.execute(words, write_refusal(session, words)))};
     }
 
