@@ -339,7 +339,7 @@ class SimNode {
 [[nodiscard]] inline std::string_view token_of(ModelRedis::Words words) noexcept {
     if (words[0] == "SET") return words[2];
     for (const std::string_view word : words.subspan(std::min<std::size_t>(2, words.size()))) {
-        if (word.size() == 40) return word;
+        if (word.size() == 40 || word.starts_with("a:")) return word;  // see Plan::options_of()
     }
     return "";
 }
