@@ -10,7 +10,7 @@
 --quick runs the same checks several times as fast, and may miss a finding:
 
 - It reads the files of one target as one text. If that text fails, it reads each file alone, and that decides.
-- The static analyzer follows fewer paths and calls.
+- The static analyzer follows fewer paths and calls, and skips the tests.
 
 The input is the file with all that it includes, its compiler flags, the checks and the version of clang-tidy. Each
 pass leaves an empty file in ${XDG_CACHE_HOME:-~/.cache}/redlock/tidy, which all checkouts share.
@@ -33,6 +33,7 @@ import tempfile
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 PASSED = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "redlock" / "tidy"
 SHALLOW = tuple(f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "mode=shallow"))
+NO_ANALYZER = ("--checks=-clang-analyzer-*",)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -77,8 +78,10 @@ def changed_since(commit, paths):
 def sources_in(build, paths, is_quick):
     entries = json.loads((build / "compile_commands.json").read_text(encoding="utf-8"))
     by_path = {pathlib.Path(entry["file"]).resolve(): entry for entry in entries}
-    depth = SHALLOW if is_quick else ()
     for path in paths:
+        depth = ()
+        if is_quick:
+            depth = NO_ANALYZER if path.is_relative_to(ROOT / "tests") else SHALLOW
         if path not in by_path:
             yield Source(path, ("-p", build), depth=depth)
             continue

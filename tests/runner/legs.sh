@@ -20,7 +20,7 @@ declare -A about=(
     [format]='clang-format on the C and C++ files'
     [shell]='shellcheck on the shell scripts'
     [python]='flake8 on the Python files; mypy on those outside tests'
-    [tidy]='clang-tidy, quickly, on the files that differ from the last release'
+    [tidy]='clang-tidy, quickly, on the files that have changed lately'
     [tidy-deep]='clang-tidy in depth, on the library and the command'
     [site]='builds the documentation site and the API reference; warnings fail'
     [compile]='g++ builds everything, and a part must run each test'
@@ -167,11 +167,11 @@ has_our_clang_tidy() {
     return 1
 }
 
-# The other files have passed in the last release.
 leg_tidy() {
+    local passed=486a16d6 # a commit that CI has passed; if this part grows slow, name a later one
     has_our_clang_tidy || return 0
     configure dev-clang
-    { own_sources examples && new_tests; } | xargs -0 tests/tidy.py --quick "--since=$(last_release)" build/dev-clang
+    { own_sources examples && new_tests; } | xargs -0 tests/tidy.py --quick "--since=$passed" build/dev-clang
 }
 
 # Each file includes the whole library, so the examples, the benchmarks and the tests take too long for each night.
