@@ -342,6 +342,7 @@ class Promotion : public ::testing::Test {
         Options options = patient();
         options.connect_timeout = 10s;
         options.restart_quarantine = 1s;
+        options.watch_idle = false;  // only the calls may notice a promotion
         options.observer = recorder;
         return Redlock{{node.uri()}, options};
     }

@@ -20,6 +20,13 @@ constexpr auto quarantine = 5s;
     return options;
 }
 
+// An idle watch would notice a failover early, and could sit out the quarantine while the test waits.
+[[nodiscard]] Options without_idle_watch() {
+    Options options = with_quarantine();
+    options.watch_idle = false;
+    return options;
+}
+
 [[nodiscard]] Vote vote_of(Redlock& locks, std::size_t node, std::string* detail = nullptr) {
     auto lock = locks.try_lock("vote", 1s);
     auto nodes = lock ? lock->nodes() : lock.error().nodes();
@@ -81,7 +88,7 @@ TEST(SentinelFailover, R25_the_new_master_votes_after_the_quarantine_and_exclusi
     Cluster plain{2};
     std::vector<std::string> uris = plain.uris();
     uris.push_back(setup.uri());
-    Redlock witness{uris, with_quarantine()};
+    Redlock witness{uris, without_idle_watch()};
     ASSERT_TRUE(comes_to_vote(witness, 2, Vote::granted));
     Load load{uris, 3};
     ASSERT_TRUE(load.goes_on());
@@ -128,7 +135,7 @@ TEST(SentinelFailover, R25_a_single_sentinel_node_keeps_exclusion_through_the_fa
 // When A is the master again it has B's data, and an idle client has seen neither failover.
 TEST(SentinelFailover, R25_two_unobserved_failovers_also_start_a_quarantine) {
     SentinelSetup setup;
-    Redlock sleeper{setup.uri(), with_quarantine()};
+    Redlock sleeper{setup.uri(), without_idle_watch()};
     ASSERT_TRUE(comes_to_vote(sleeper, 0, Vote::granted));
     const std::uint16_t port = setup.master().port();
     setup.fail_over();
