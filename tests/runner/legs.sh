@@ -367,7 +367,9 @@ leg_network() {
 # The sanitizers' builds run the other suites.
 leg_suites() {
     build ci redlock_gate
-    run_tests ci 'sim unsanitized memory metrics command docs header mutants boundary gate'
+    # These test the alert rules and our own checkers. --all runs them.
+    run_tests ci 'sim unsanitized memory metrics command docs header mutants boundary gate' \
+        -E '^(metrics.rules|docs.references_self_test|runner.reads|sim.First/BrokenAssumption.*)$'
 }
 
 leg_posix() {
