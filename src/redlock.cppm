@@ -132,6 +132,7 @@ using redlock::Observer;
 using redlock::OtherListEvent;
 using redlock::PatienceGrownEvent;
 using redlock::QuarantinedEvent;
+using redlock::ReclaimedEvent;
 using redlock::ReleasedEvent;
 using redlock::RenewalLateEvent;
 using redlock::ResourceEvent;

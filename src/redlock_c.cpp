@@ -61,13 +61,12 @@ using std::chrono::milliseconds;
     // The log may still write during exit().
     static const Wording& wording = *new Wording{{
         {"LockOptions::wait or wait_unreachable", "the wait"},
-        {"LockOptions::wait and wait_unreachable are", "wait is"},
+        {"raise LockOptions::wait", "raise the wait"},
         {"raise Options::quorum_timeout, and the ttl to ten times that", "move Redis closer"},
         {"raise Options::quorum_timeout", "move Redis closer"},
         {"raise Options::backlog, or make fewer concurrent calls", "make fewer concurrent calls"},
         {"within Options::connect_timeout", "within a second"},
-        {"set fencing = false and, in a cluster, restart_quarantine = 0, and use no readers",
-         "use another service"},
+        {"set fencing = false and restart_quarantine = 0, and use no readers", "use another service"},
         {"check(name), with the name of a resource", "redlock check NAME, with the name of a lock"},
         {"pass redlock::openssl_tls to Settings", "the setting ca if its CA is private"},
         {"point the include path and the library path at the same hiredis",
@@ -359,7 +358,8 @@ REDLOCK_C_API int redlock_acquire(redlock_client* client, const char* name, int6
         *lock = nullptr;
         if (client == nullptr) return c::is_null("the client");
         if (name == nullptr) return c::is_null("the name");
-        if (const uint32_t unknown = flags & ~(REDLOCK_RENEW | REDLOCK_IGNORE_CANCEL); unknown != 0) {
+        if (const uint32_t unknown = flags & ~(REDLOCK_RENEW | REDLOCK_IGNORE_CANCEL | REDLOCK_KEEP_DEADLINE);
+            unknown != 0) {
             return redlock::Failure{
                 errc::invalid_argument,
                 redlock::detail::joined({"this version does not know the flags ", unknown})};
@@ -367,10 +367,11 @@ REDLOCK_C_API int redlock_acquire(redlock_client* client, const char* name, int6
         redlock::LockOptions how{.ttl = c::milliseconds{ttl_ms},
                                  .wait = c::milliseconds{wait_ms},
                                  .renew = (flags & REDLOCK_RENEW) != 0};
+        how.inner.keeps_deadline = (flags & REDLOCK_KEEP_DEADLINE) != 0;
         if ((flags & REDLOCK_IGNORE_CANCEL) == 0) {
             if (client->shutdown.is_requested())
                 return redlock::Failure{errc::cancelled, "the client is shutting down"};
-            if (wait_ms > 0) how.stop = client->shutdown.token();
+            how.stop = client->shutdown.token();
         }
         auto handle = std::make_unique<redlock_lock>();  // first, so that no lock is taken in vain
         auto result = client->locks->lock(name, how);

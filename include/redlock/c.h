@@ -37,7 +37,7 @@ extern "C" {
 
 /** The version of this interface, as major * 10000 + minor * 100 + patch. The minor version rises whenever a
  * release adds to it. */
-#define REDLOCK_C_VERSION 10000
+#define REDLOCK_C_VERSION 10100
 
 /** Returns the REDLOCK_C_VERSION of the library that is running. */
 int redlock_version(void);
@@ -78,9 +78,8 @@ typedef void (*redlock_log_fn)(void* context, int priority, const char* line);
  *   host, port, db  one server; the defaults are 6379 and 0. A host that begins with '/' is a socket
  *   nodes           in place of those three: URIs with commas between, also of Sentinel or a cluster
  *   user, password  the login, taken literally. An empty password means none
- *   quarantine      a time with its unit, such as "30s": no new locks for that long after a server has
- *                   restarted. Set it to your longest ttl, unless the servers have `appendfsync always` and
- *                   never fail over
+ *   quarantine      a time with its unit: no new locks for that long after a server may have forgotten
+ *                   some. The default is "30s", and "0" suits a server for tests
  *   tls             "yes" encrypts the connection to `host`, if the library was built with TLS
  *   owner           the holder's name, which other clients see; by default host:pid
  *
@@ -110,6 +109,7 @@ void redlock_close(redlock_client* client);
 /* The flags of redlock_acquire(). */
 #define REDLOCK_RENEW 1U         /**< renew the lock in the background until it is released */
 #define REDLOCK_IGNORE_CANCEL 2U /**< redlock_shutdown() does not affect this call */
+#define REDLOCK_KEEP_DEADLINE 4U /**< never wait for a quarantine beyond `wait_ms`; since 1.1 */
 
 /** Takes the lock `name`, which is its Redis key. So it excludes code that sets that key with SET NX PX. It
  * is not recursive. A name has up to 65,536 bytes; on a cluster, it must contain the URI's hash tag.
@@ -120,6 +120,9 @@ void redlock_close(redlock_client* client);
  * ten years, or REDLOCK_FOREVER. With 0 it tries once, which may take about two seconds if a server hangs.
  * Until the servers have accepted this client's login once, REDLOCK_LOGIN_REFUSED ends the wait at once.
  * A missing right always does.
+ *
+ * If the client is new, or has not tried to lock for the time of the quarantine, the call also waits out a
+ * quarantine that it finds. That takes about 30 s on a new server.
  *
  * After a failure, *lock is NULL. */
 int redlock_acquire(redlock_client* client, const char* name, int64_t ttl_ms, int64_t wait_ms, uint32_t flags,

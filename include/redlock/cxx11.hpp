@@ -165,7 +165,7 @@ class Client {
     int code() const noexcept { return opened_.code(); }
     const char* message() const noexcept { return opened_.message(); }
 
-    /// These call redlock_acquire(). `flags` may have REDLOCK_RENEW and REDLOCK_IGNORE_CANCEL.
+    /// These call redlock_acquire(). `flags` are those of c.h, such as REDLOCK_RENEW.
     __attribute__((warn_unused_result)) Lock acquire(const char* name, std::chrono::milliseconds ttl,
                                                      std::chrono::milliseconds wait = {},
                                                      std::uint32_t flags = 0) noexcept {

@@ -111,11 +111,28 @@ struct LostEvent : ResourceEvent {
         expired,      ///< it was not extended in time
         revoked,      ///< a quorum of nodes no longer has it
         renew_limit,  ///< it was renewed up to LockOptions::renew_limit
+        unconfirmed,  ///< no quorum has confirmed it for Options::restart_quarantine
     };
     Reason reason = Reason::expired;
     std::chrono::microseconds held_for{0};
     /// The votes on the last extension, renewal or share(), if that failed.
     std::vector<NodeReport> nodes{};
+};
+
+/// Returns the enumerator's name.
+[[nodiscard]] constexpr std::string_view to_string(LostEvent::Reason reason) noexcept {
+    switch (reason) {
+        case LostEvent::Reason::expired: return "expired";
+        case LostEvent::Reason::revoked: return "revoked";
+        case LostEvent::Reason::renew_limit: return "renew_limit";
+        case LostEvent::Reason::unconfirmed: return "unconfirmed";
+    }
+    return "unspecified";
+}
+
+/// Nodes had forgotten a held lock. It is back on a quorum, and their quarantine has kept rivals out.
+struct ReclaimedEvent : ResourceEvent {
+    std::chrono::microseconds took{0};
 };
 
 /// A holder gave up its lock before it expired.
@@ -171,7 +188,7 @@ struct NodeEvent : Event {
 
 /// A node may have forgotten locks, and does not vote on acquisitions for a while.
 struct QuarantinedEvent : NodeEvent {
-    std::chrono::milliseconds remaining{0};  ///< 0 if the node does not report its uptime
+    std::chrono::milliseconds remaining{0};  ///< 0 if the node refuses what the quarantine needs
 };
 
 /// The wall clock of a node has jumped.
@@ -190,7 +207,7 @@ struct OtherListEvent : NodeEvent {
 /// set.
 struct UnsafeNodeEvent : NodeEvent {
     bool may_evict = false;   ///< it evicts keys when its memory is full
-    bool may_forget = false;  ///< it may lack a complete append-only file, and restart_quarantine is off
+    bool may_forget = false;  ///< it may lack a complete append-only file
 };
 
 /// A node's fault has begun, changed or ended. Unlike on_node_down(), it ignores a node that is only slow,
@@ -212,7 +229,7 @@ struct NodeHealthEvent : NodeEvent {
 /// The program has made a mistake that no call can return.
 struct MisuseEvent : Event {
     enum class Kind : std::uint8_t {
-        ttl_above_quarantine,  ///< a node that may forget locks got a ttl above Options::restart_quarantine
+        ttl_above_quarantine,  ///< a lock with such a ttl needs over a third of the quarantine to stop
         waits_for_itself,      ///< a thread waits on a Mutex for a name that it holds through a Mutex
         unlocks_without_lock,  ///< a thread unlocked a Mutex or SharedMutex that it did not hold in that mode
     };
@@ -318,8 +335,8 @@ class Observer {
     /// The file of a will is missing or was restored, or execute_wills() did not execute a will.
     virtual void on_will(const WillEvent& /*event*/) {}
 
-    /// A node may evict or forget locks. This is detected at login, and reported once for each node and risk.
-    /// Redlock::check() tests for more risks.
+    /// The quarantine is off, and a node may evict or forget locks. This is detected at login, and reported
+    /// once for each node and risk. Redlock::check() tests for more risks.
     virtual void on_node_unsafe(const UnsafeNodeEvent& /*event*/) {}
 
     /// This machine's wall clock is too far off. Called at most once an hour, and only if Options::fencing
@@ -329,8 +346,11 @@ class Observer {
     /// A node needs an operator, or has recovered.
     virtual void on_node_health(const NodeHealthEvent& /*event*/) {}
 
-    /// The program needs a fix. A Redlock reports a ttl that is too long only once.
+    /// The program needs a fix. A Redlock reports a stop time that is too long only once.
     virtual void on_misuse(const MisuseEvent& /*event*/) {}
+
+    /// A lock that nodes had forgotten is back.
+    virtual void on_reclaimed(const ReclaimedEvent& /*event*/) {}
 };
 
 }}  // namespace redlock

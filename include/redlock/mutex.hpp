@@ -130,7 +130,8 @@ class BasicMutex {
     }
     void lock_or_throw(Mode mode);
     [[nodiscard]] Result<void> enter(Mode mode, LockOptions& how, const std::optional<SteadyTime>& end);
-    [[nodiscard]] Outcome attempt_for(Mode mode, Nanoseconds left);
+    /// Without a time, it tries once and has no deadline to keep.
+    [[nodiscard]] Outcome attempt_for(Mode mode, std::optional<Nanoseconds> time);
     void check() const;
 
     BasicRedlock<Transport, Clock>& locks_;
@@ -160,7 +161,7 @@ class BasicRecursiveMutex : private BasicMutex<Transport, Clock> {
     /// and do not extend the lease. If the lease is lost, they add none: lock() throws redlock::Error with
     /// errc::lost, and the try functions return false.
     void lock();
-    [[nodiscard]] bool try_lock() { return try_lock_for(std::chrono::seconds{0}); }
+    [[nodiscard]] bool try_lock() { return is_held_here() ? try_nest() : Base::try_lock(); }
     template <class Rep, class Period>
     [[nodiscard]] bool try_lock_for(const std::chrono::duration<Rep, Period>& timeout) {
         return is_held_here() ? try_nest() : Base::try_lock_for(timeout);
@@ -215,7 +216,9 @@ class BasicSharedMutex : private BasicMutex<Transport, Clock> {
     /// The same for a reader. lock_shared() and the try functions throw redlock::Error with
     /// errc::invalid_argument if this thread already holds the mutex.
     void lock_shared() { Base::lock_or_throw(Base::Mode::read); }
-    [[nodiscard]] bool try_lock_shared() { return try_lock_shared_for(std::chrono::seconds{0}); }
+    [[nodiscard]] bool try_lock_shared() {
+        return Base::attempt_for(Base::Mode::read, std::nullopt) == Base::Outcome::acquired;
+    }
     template <class Rep, class Period>
     [[nodiscard]] bool try_lock_shared_for(const std::chrono::duration<Rep, Period>& timeout) {
         return Base::attempt_until(Base::Mode::read, Base::deadline_after(timeout));

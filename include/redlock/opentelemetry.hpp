@@ -78,9 +78,7 @@ class CallTracer final : public Observer {
 
     void on_lost(const LostEvent& event) override {
         using Reason = LostEvent::Reason;
-        const std::string_view reason = event.reason == Reason::expired   ? "expired"
-                                        : event.reason == Reason::revoked ? "revoked"
-                                                                          : "renew_limit";
+        const std::string_view reason = to_string(event.reason);
         record_hold(event, event.held_for,
                     {reason, event.reason == Reason::renew_limit ? "" : reason,
                      "the lock was lost while it was held"});

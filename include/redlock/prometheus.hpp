@@ -58,7 +58,9 @@ struct PrometheusOptions {
 ///   | redlock_validity_left_seconds     | histogram | – (measured at unlock)                   |
 ///   | redlock_extensions_total          | counter   | outcome: extended, or the errc           |
 ///   | redlock_renewals_late_total       | counter   | –                                        |
-///   | redlock_losses_total              | counter   | reason: expired, revoked, renew_limit    |
+///   | redlock_losses_total              | counter   | reason: expired, revoked, renew_limit,   |
+///   |                                   |           | unconfirmed                              |
+///   | redlock_reclaims_total            | counter   | –                                        |
 ///   | redlock_waiting, redlock_held     | gauge     | –                                        |
 ///   | redlock_oldest_lock_age_seconds   | gauge     | –                                        |
 ///   | redlock_build_info                | gauge     | version                                  |
@@ -116,15 +118,12 @@ class PrometheusObserver final : public Observer {
         note_gauges(event);
     }
     void on_shared(const SharedEvent& event) override { shares_.Add(labels_of(event)).Increment(); }
+    void on_reclaimed(const ReclaimedEvent& event) override { reclaims_.Add(labels_of(event)).Increment(); }
     void on_renewal_late(const RenewalLateEvent& event) override {
         late_renewals_.Add(labels_of(event)).Increment();
     }
     void on_lost(const LostEvent& event) override {
-        using Reason = LostEvent::Reason;
-        const char* reason = event.reason == Reason::expired   ? "expired"
-                             : event.reason == Reason::revoked ? "revoked"
-                                                               : "renew_limit";
-        losses_.Add(with(labels_of(event), "reason", reason)).Increment();
+        losses_.Add(with(labels_of(event), "reason", to_string(event.reason))).Increment();
         observe(hold_seconds_, labels_of(event), event.held_for);
         note_gauges(event);
     }
@@ -282,6 +281,7 @@ class PrometheusObserver final : public Observer {
             reader_calls_.Add(with(labels, "outcome", outcome));
         }
         shares_.Add(labels);
+        reclaims_.Add(labels);
         extensions_.Add(with(labels, "outcome", "extended"));
         for (const errc code : {errc::unreachable, errc::too_slow, errc::cancelled, errc::lost, errc::unknown,
                                 errc::invalid_argument}) {
@@ -292,7 +292,7 @@ class PrometheusObserver final : public Observer {
              {&attempt_seconds_, &wait_seconds_, &hold_seconds_, &validity_left_seconds_}) {
             family->Add(labels, buckets());
         }
-        for (const char* reason : {"expired", "revoked", "renew_limit"}) {
+        for (const char* reason : {"expired", "revoked", "renew_limit", "unconfirmed"}) {
             losses_.Add(with(labels, "reason", reason));
         }
         late_renewals_.Add(labels);
@@ -404,6 +404,8 @@ class PrometheusObserver final : public Observer {
     Counters& reader_calls_ = counters("redlock_reader_calls_total", "The calls that only read, by outcome",
                                        {"resource", "outcome"});
     Counters& shares_ = counters("redlock_shares_total", "Writers that became readers", {"resource"});
+    Counters& reclaims_ =
+        counters("redlock_reclaims_total", "Locks put back after Redis had forgotten them", {"resource"});
     Histograms& attempt_seconds_ = histograms("redlock_attempt_seconds", "Time until an attempt is decided");
     Histograms& wait_seconds_ =
         histograms("redlock_wait_seconds", "Duration of successful calls, including waiting");

@@ -101,7 +101,8 @@ class Node {
         std::this_thread::sleep_for(std::chrono::milliseconds{6});
     }
 
-    /// Loses all keys. Between stop() and heal(), this is a restart without persistence.
+    /// Loses all keys, which begins the node's quarantine. Between stop() and heal(), this is a restart
+    /// without persistence.
     void forget() {
         server().use([](Server& server) { server.model().forget(); });
     }

@@ -16,7 +16,7 @@ endforeach()
 set(allowed "<(${standard})>|redlock/(detail/(core|records|protocol)/[a-z_]+|detail/base/(${base})|${vocabulary})[.]hpp")
 
 # These only read, or change the queues of waiters and the lists of nodes.
-set(harmless announce delist enlist load pass_notice peek permit_delist permit_enlist probe reader_probe time vacancies watch)
+set(harmless announce delist enlist info load pass_notice peek permit_delist permit_enlist probe reader_probe time vacancies watch witness)
 
 # Sets `found` to the matches of `pattern` in a header, outside its comments.
 function(find_in header pattern)

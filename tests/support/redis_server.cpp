@@ -89,7 +89,18 @@ void RedisServer::wait_until_ready() {
         return false;
     });
     if (!decided) throw std::runtime_error("redis-server did not become ready in time:\n" + log());
-    started_once_ = true;
+    if (std::exchange(started_once_, true) || options_.is_new || options_.is_cluster_member) return;
+    write_old_mark();
+    query({"CONFIG", "RESETSTAT"});
+}
+
+void RedisServer::write_old_mark(const std::string& key, int database) {
+    const bool was_promoted = info("replication", "second_repl_offset") != "-1";
+    const std::string mark = "0 " + info("server", "run_id") + " " + info("stats", "evicted_keys") + " " +
+                             (was_promoted ? info("replication", "master_replid") : "-");
+    if (database != 0) query({"SELECT", std::to_string(database)});
+    query({"SET", key, mark});
+    if (database != 0) query({"SELECT", "0"});
 }
 
 std::optional<std::string> RedisServer::get(const std::string& key) {

@@ -44,6 +44,7 @@ struct ServerOptions {
     std::chrono::milliseconds start_timeout{20'000};
     bool is_cluster_member = false;  // needs `tcp` or `tls`, or all members would share one bus port
     std::string preload{};           // LD_PRELOAD for this server alone, also after a restart
+    bool is_new = false;             // otherwise its first start ends with write_old_mark()
 };
 
 enum class Data { keep, discard };
@@ -106,6 +107,10 @@ class RedisServer {
     void begin_restart(Data data);
     // Waits until the server answers PING. Throws, with its log, if it has exited or is not ready in time.
     void wait_until_ready();
+
+    // Lets the running server seem to have forgotten nothing since 1970, so that new clients meet no
+    // quarantine. A client that has seen another mark still begins one.
+    void write_old_mark(const std::string& key = "redlock-since", int database = 0);
 
     // --- inspection (blocking; throws ClientError after `patience` without a reply) ----------------------
 

@@ -35,6 +35,7 @@ Acceptance acceptance_of(Finding::Code code) {
         case Code::clock_jumped:
         case Code::clock_offset:
         case Code::failover:
+        case Code::has_evicted:
         case Code::memory_nearly_full:
         case Code::missing_rights:
         case Code::not_durable:
@@ -47,6 +48,7 @@ Acceptance acceptance_of(Finding::Code code) {
         case Code::lists_unknown:
         case Code::node_count:
         case Code::unknown_variable:
+        case Code::unmarked:
         case Code::writes_unknown: return Acceptance::needless;
         case Code::cluster_down:
         case Code::cluster_mode:
@@ -56,6 +58,7 @@ Acceptance acceptance_of(Finding::Code code) {
         case Code::not_a_master:
         case Code::quarantined:
         case Code::same_server:
+        case Code::several_servers:
         case Code::slot_moving:
         case Code::tls_failed:
         case Code::too_old:

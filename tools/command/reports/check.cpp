@@ -39,7 +39,8 @@ constexpr std::array<std::string_view, 4> status_names{"OK", "WARNING", "CRITICA
 bool endangers_exclusion(const Finding& finding) {
     const bool is_other_list =
         finding.code == Finding::Code::other_list && finding.severity == Severity::error;
-    return is_other_list || finding.code == Finding::Code::evicts;
+    return is_other_list || finding.code == Finding::Code::evicts ||
+           finding.code == Finding::Code::several_servers;
 }
 
 bool is_about_node(const Finding& finding) { return finding.node.has_value(); }

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <future>
 #include <map>
+#include <optional>
 #include <random>
 #include <stop_token>
 #include <string>
@@ -84,35 +85,31 @@ LockResult checked_for_split(redlock::Redlock& locks, const RunSettings& how, Lo
 LockResult lock_or_see_holder(redlock::Redlock& locks, const RunSettings& how,
                               const redlock::LockOptions& options) {
     const auto patience = std::min<std::chrono::milliseconds>(options.ttl, 1min) + 1s;
-    auto end = Clock::now() + patience;
+    std::optional<Clock::time_point> end;  // a quarantine may come first
     for (;;) {
         auto lock = checked_for_split(locks, how, locks.lock(resources_of(how), options));
-        if (lock) return lock;
-        const redlock::Failure& failure = lock.error();
-        // A promoted node's quarantine starts with each new process. The next run would fare no better.
-        if (failure == errc::unreachable &&
-            count_nodes(failure, redlock::Vote::quarantined, "was a replica") > 0) {
-            end = Clock::now() + patience;
-        } else if (!failure.is_split() || Clock::now() >= end) {
-            return failure;
-        }
+        if (lock || !lock.error().is_split()) return lock;
+        if (!end) end = Clock::now() + patience;
+        if (Clock::now() >= *end) return lock;
         std::this_thread::sleep_for(1ms * (std::random_device{}() % 100));
     }
 }
 
-/// Reports the first attempt that finds no majority, and then gives the nodes a minute.
+/// Reports the first attempt that finds no majority, and waits on. The log reports a quarantine.
 LockResult wait_for_lock(redlock::Redlock& locks, const redlock::Resources& names,
                          redlock::LockOptions options, Notices& notices) {
     const auto start = Clock::now();
     options.wait_unreachable = 0ms;
     auto lock = locks.lock(names, options);
     if (lock || lock.error() != errc::unreachable || lacks_right(lock.error())) return lock;
+    const bool is_pause = lock.error().quarantine_remaining().has_value();
     if (options.wait != redlock::forever) {
-        options.wait -= std::chrono::ceil<std::chrono::milliseconds>(Clock::now() - start);
-        if (options.wait <= 0ms) return lock;
+        options.wait =
+            std::max(0ms, options.wait - std::chrono::ceil<std::chrono::milliseconds>(Clock::now() - start));
+        if (options.wait == 0ms && !is_pause) return lock;
     }
-    notices.add("waiting, but no lock can be granted now: " + lock.error().message());
-    options.wait_unreachable = 1min;
+    if (!is_pause) notices.add("waiting, but no lock can be granted now: " + lock.error().message());
+    options.wait_unreachable = redlock::forever;
     return locks.lock(names, options);
 }
 

@@ -78,27 +78,15 @@ void unlock(redlock::Lock& lock, Notices& notices) {
     if (const auto released = lock.unlock(); !released) say_unconfirmed(released.error(), notices);
 }
 
-/// LockOptions::at_least cannot exceed the ttl. So for a longer --hold we adopt our own lock, with a ttl that
-/// covers the `rest` of the hold.
-void release(redlock::Redlock& locks, redlock::Lock& lock, const RunSettings& how,
-             std::chrono::milliseconds rest, Notices& notices) {
-    if (!lock.owns_lock()) return;
-    if (how.hold > how.ttl && rest > 0ms) {
-        auto longer = locks.adopt(lock.detach(), {.ttl = std::max(rest, how.ttl), .at_least = rest});
-        if (!longer) return notices.add("--hold is not confirmed: " + longer.error().message());
-        lock = *std::move(longer);
-    }
-    unlock(lock, notices);
-}
-
-/// A command that did not start must not keep others from running theirs. An adoption drops the hold.
-void release_without_hold(redlock::Redlock& locks, redlock::Lock& lock, const RunSettings& how,
-                          Notices& notices) {
+/// Leaves the keys for the `rest` of --hold, which may be longer than the ttl.
+void release(redlock::Lock& lock, const RunSettings& how, std::chrono::milliseconds rest, Notices& notices) {
     if (!lock.owns_lock()) return;
     if (how.hold > 0ms) {
-        auto adopted = locks.adopt(lock.detach(), how.ttl);
-        if (!adopted) return say_unconfirmed(adopted.error(), notices);
-        lock = *std::move(adopted);
+        // Only an extension reclaims the keys if the server has just forgotten them.
+        const auto longer = rest > 0ms ? lock.extend(std::max(rest, how.ttl)) : redlock::Result<void>{};
+        if (!longer) notices.add("--hold is not confirmed: " + longer.error().message());
+        if (!lock.owns_lock()) return;
+        redlock::detail::keep_for(lock, rest);
     }
     unlock(lock, notices);
 }
@@ -128,7 +116,7 @@ Exit lock_and_run(redlock::Redlock& locks, const RunSettings& how, bool is_verbo
         try {
             return Supervisor{lock, how, stop_times_of(how, locks.options()), front, notices};
         } catch (const std::exception&) {
-            release_without_hold(locks, lock, how, notices);
+            release(lock, how, 0ms, notices);
             throw;
         }
     }();
@@ -137,8 +125,8 @@ Exit lock_and_run(redlock::Redlock& locks, const RunSettings& how, bool is_verbo
     const Exit exit = supervisor.wait();
     record.ran = Clock::now() - acquired_at;
     const auto rest = std::chrono::ceil<std::chrono::milliseconds>(acquired_at + how.hold - Clock::now());
-    supervisor.has_started() ? release(locks, lock, how, rest, notices)
-                             : release_without_hold(locks, lock, how, notices);
+    // A command that did not start must not keep others from running theirs.
+    release(lock, how, supervisor.has_started() ? rest : 0ms, notices);
     written.wait();
     if (exit.was_cut_short && exit.status == lock_lost) return finish(Outcome::lost, exit);
     return finish(exit.status == 0 ? Outcome::succeeded : Outcome::job_failed, exit);

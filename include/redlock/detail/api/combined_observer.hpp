@@ -57,6 +57,7 @@ class CombinedObserver : public Observer {
     void on_other_list(const OtherListEvent& event) override {
         forward(all_, &Observer::on_other_list, event);
     }
+    void on_reclaimed(const ReclaimedEvent& event) override { forward(all_, &Observer::on_reclaimed, event); }
     void on_shared(const SharedEvent& event) override { forward(all_, &Observer::on_shared, event); }
     void on_will(const WillEvent& event) override { forward(all_, &Observer::on_will, event); }
     void on_not_covered(const NotCoveredEvent& event) override {

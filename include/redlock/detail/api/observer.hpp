@@ -87,6 +87,9 @@ class LogObserver : public Observer {
     void on_shared(const SharedEvent& event) override {
         write(Level::debug, {"shared ", in_quotes(event.resources), " after ", in_ms_or_seconds(event.took)});
     }
+    void on_reclaimed(const ReclaimedEvent& event) override {
+        write(Level::info, {"reclaimed ", in_quotes(event.resources), ", which Redis had forgotten"});
+    }
     void on_renewal_late(const RenewalLateEvent& event) override {
         if (!is_due(Level::warning, {event.at, "a renewal was late", std::nullopt, {}})) return;
         write(Level::warning, {"the renewal of ", in_quotes(event.resources), " is late: ",
@@ -210,7 +213,11 @@ class LogObserver : public Observer {
     /// Returns the cause and the remedy.
     [[nodiscard]] static std::pair<const char*, const char*> words_for(const LostEvent& event) noexcept {
         if (event.reason == LostEvent::Reason::revoked)
-            return {"Redis no longer has it", "look for restarts, evictions and deletions"};
+            return {"Redis no longer has it", "look for deletions, and for a restart from an old snapshot"};
+        if (event.reason == LostEvent::Reason::unconfirmed) {
+            return {"Redis has not confirmed it for the time of the quarantine",
+                    "check Redis and the network, or raise Options::restart_quarantine in all clients"};
+        }
         if (event.reason == LostEvent::Reason::renew_limit) {
             return {"it was renewed up to its renew_limit",
                     "raise LockOptions::renew_limit; if a leader has outlasted its term, raise "

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Looks at the nodes from time to time, so that an idle client sees a restart and starts its quarantine.
+// Looks at the nodes from time to time, so that a pause begins at the loss, and not at the next call.
 #pragma once
 
 #include <algorithm>
@@ -12,8 +12,8 @@
 #include "redlock/detail/base/scope_exit.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/check/statuses.hpp"
-#include "redlock/detail/core/eligibility.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/options.hpp"
 #include "redlock/task.hpp"
 
@@ -37,8 +37,12 @@ class IdleWatch {
     /// Returns true if the watch has just started. The caller must then make run_due() run.
     [[nodiscard]] bool start() noexcept { return interval_ && !has_started_ && !has_started_.exchange(true); }
 
+    /// Asks for one look that may write the marks. The caller must then make run_due() run.
+    void mark_soon() noexcept { must_mark_ = true; }
+
     /// Starts a look if one is due, as a background task. Returns when to call again.
     [[nodiscard]] std::optional<TimePoint> run_due() noexcept {
+        if (must_mark_ && !is_looking_) begin_look();
         if (!has_started_) return std::nullopt;
         const TimePoint now = scheduler_.now();
         if (due_ && !has_passed(*due_, now)) return due_;
@@ -58,6 +62,10 @@ class IdleWatch {
     Task<> look() {
         is_looking_ = true;
         const ScopeExit on_end{[this] { is_looking_ = false; }};
+        if (must_mark_.exchange(false)) {
+            co_await scheduler_.next_turn(nullptr);
+            scheduler_.nodes().pauses().allow_marks();
+        }
         const RoundPtr round = co_await ask_for_time(scheduler_);
         // If the machine has restarted, only the request shows that the connection is gone.
         if (!scheduler_.is_ending()) static_cast<void>(scheduler_.nodes().try_reconnect(*round));
@@ -67,6 +75,7 @@ class IdleWatch {
     const std::optional<std::chrono::milliseconds> interval_ = idle_interval(scheduler_.options());
     std::atomic<bool> has_started_{false};
     std::atomic<bool> is_looking_{false};
+    std::atomic<bool> must_mark_{false};
     std::optional<TimePoint> due_;
 };
 

@@ -37,13 +37,15 @@ struct Stamp {
     std::chrono::milliseconds ttl{0};   ///< 0 unless it sets or extends keys
     std::chrono::nanoseconds drift{0};  ///< how far the clocks may differ by the end of that ttl
     TimePoint until{};                  ///< the keys last until then at least: built_at + ttl - drift
+    std::chrono::nanoseconds trust{0};  ///< see Doubt
 
     std::int64_t numbers = 1;               ///< how many numbers an acquire takes from each counter
     std::optional<std::int64_t> wall_us{};  ///< set if it proposes a new lock's fencing tokens from this time
     Fences fences{};  ///< set if the request names the fencing tokens, instead of taking them
     Ref<const RoundSummary> follows{};  ///< for a commit: the votes whose fencing tokens it settles
 
-    std::int64_t raise_to = 0;  ///< unless this is 0, a node that says yes raises its counters to it (R52)
+    std::int64_t raise_to = 0;   ///< unless this is 0, a node that says yes raises its counters to it (R52)
+    std::int64_t lifted_to = 0;  ///< see Ceiling::lifted()
     std::uint32_t shortenings = 0;  ///< how often the lease had been shortened
     bool is_renewal = false;
     bool may_repeat = false;  ///< it is safe to run twice (R9)

@@ -12,35 +12,48 @@
 #include "redlock/detail/core/eligibility.hpp"
 #include "redlock/detail/core/voter.hpp"
 #include "redlock/detail/nodes/transport.hpp"
+#include "redlock/detail/protocol/errors.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
-[[nodiscard]] constexpr std::string_view words_for(Quarantine::Reason reason) noexcept {
+[[nodiscard]] inline std::string cause_of(const Quarantine& quarantine) {
     using Reason = Quarantine::Reason;
-    switch (reason) {
-        case Reason::restarted: break;
-        case Reason::replaced: return "it became the master or restarted, and may have forgotten locks";
-        case Reason::new_slot:
-            return "the tag is new, or its master has a new replication ID (from a failover, a restart, a "
-                   "backup, a first replica or the end of its backlog) and may lack locks";
+    switch (quarantine.reason) {
+        case Reason::young_mark: break;
+        case Reason::other_process: return "it has restarted or failed over, and may have forgotten locks";
+        case Reason::evicted: return "it has evicted keys, and may have forgotten locks";
         case Reason::promoted: return "it was a replica, and may have forgotten locks";
-        case Reason::young_mark: return "it was empty, and may have replaced a server that had locks";
+        case Reason::flushed: return "its data was flushed or replaced, so it may have forgotten locks";
         case Reason::unidentified: return "it seems to have restarted, which the sentinels must confirm";
-        case Reason::no_run_id:
-            return "it does not say when it started; is INFO permitted? If INFO has no run_id, it votes only "
-                   "with restart_quarantine = 0";
-        case Reason::no_history:
-            return "its INFO has no master_replid, so a failover would go unnoticed; use a URI without "
-                   "seeds, "
-                   "or restart_quarantine = 0";
+        case Reason::no_info: return joined({quarantine.error, "; the quarantine needs INFO"});
+        case Reason::no_mark:
+            return joined(
+                {quarantine.error, "; the quarantine needs INFO and the key ", in_quotes(quarantine.key)});
     }
-    return "it restarted, and may have forgotten locks";
+    return "it is new, or may have forgotten locks in a restart, a flush, an eviction or a failover";
 }
 
 [[nodiscard]] inline std::string describe(const Quarantine& quarantine) {
-    if (quarantine.left.count() <= 0) return std::string{words_for(quarantine.reason)};
-    return joined(
-        {words_for(quarantine.reason), "; its quarantine lasts ", in_seconds(quarantine.left), " more"});
+    if (quarantine.left.count() <= 0) return cause_of(quarantine);
+    return joined({cause_of(quarantine), "; its quarantine lasts ", in_seconds(quarantine.left), " more"});
+}
+
+[[nodiscard]] inline std::string remedy_for(const Quarantine& quarantine) {
+    using Reason = Quarantine::Reason;
+    if (quarantine.reason == Reason::evicted)
+        return "wait; each eviction begins the quarantine again, so raise maxmemory, or lock on another "
+               "server";
+    if (quarantine.is_pause()) return "wait; if the server is only for tests, set REDLOCK_QUARANTINE=0";
+    if (quarantine.reason == Reason::unidentified) return "wait";
+    if (quarantine.is_passing()) return "remove the cause of that error";
+    if (has_code(quarantine.error, "FOREIGN") || has_code(quarantine.error, "WRONGTYPE"))
+        return "another Options::meta_prefix, in all clients";
+    if (!is_missing_right(quarantine.error)) {
+        return "another service (docs/operate/managed.md); with restart_quarantine = 0 it would vote, and "
+               "might grant a forgotten lock to a second client";
+    }
+    if (quarantine.reason == Reason::no_info) return "ACL SETUSER <user> +info";
+    return joined({"ACL SETUSER <user> +info +eval +time +get +set ~", quarantine.key});
 }
 
 [[nodiscard]] inline std::string describe_jump(std::chrono::microseconds by, bool is_of_another_server) {
@@ -54,7 +67,6 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
         case Kind::given_up: break;
         case Kind::twin: return std::string{same_server.text};
         case Kind::quarantine: return describe(objection.quarantine);
-        case Kind::role: return std::string{role_unconfirmed.text};
         case Kind::clock_jump:
             return describe_jump(clock_watch.last_jump()->by, clock_watch.last_jump()->is_of_another_server);
         case Kind::data_lost: return "it may have lost its data since it said yes";

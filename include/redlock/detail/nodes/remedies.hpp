@@ -213,20 +213,13 @@ inline constexpr std::string_view silent_end_remedy =
                "assign all slots (redis-cli --cluster check), or correct the hosts in the URI"},
         Remedy{"NOPERM", "ACL SETUSER <user> +cluster|nodes, on all servers of the cluster"},
     };
-    constexpr std::string_view mark_rights =
-        "ACL SETUSER <user> ~{<tag>}* +eval +info +time +get +set, on all servers of the cluster";
     constexpr std::string_view not_as_seeds =
         "a seed accepts this login, so create the same user on the master (docs/operate/access.md); or its "
         "address (cluster-announce-ip, cluster-announce-hostname) leads to another server";
     constexpr std::array master_remedies{
         Remedy{"'cluster", "ACL SETUSER <user> +cluster|nodes, on all servers of the cluster"},
-        Remedy{"NOPERM", mark_rights},
         Remedy{"WRONGPASS", not_as_seeds},
         Remedy{"AUTH", not_as_seeds},
-        Remedy{"ACL failure in script", mark_rights},
-        Remedy{no_time_in_scripts, "restart_quarantine = 0, or another service (docs/operate/managed.md)"},
-        Remedy{"The user executing the script", mark_rights},
-        Remedy{"FOREIGN", "set another Options::meta_prefix in all clients"},
     };
     const std::string_view otherwise = login_remedy(fault, false);
     return is_from_seeds ? remedy_for(fault, seed_remedies, otherwise)
@@ -235,7 +228,7 @@ inline constexpr std::string_view silent_end_remedy =
 
 inline constexpr std::string_view replica_remedy =
     "put its master in the URI, or use redis+sentinel:// if sentinels manage it; promote it only if its "
-    "master is gone for good, and after it has been a replica for the longest ttl";
+    "master is gone for good";
 inline constexpr std::string_view sentinel_remedy =
     "use redis+sentinel:// with all sentinels and the master's name, or the host and port of a server";
 inline constexpr std::string_view cluster_mode_remedy =

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// Parses the reply to INFO.
+// Parses the replies to INFO and CONFIG GET.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
 
+#include "redlock/detail/base/fields.hpp"
 #include "redlock/detail/base/format.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
@@ -50,6 +51,12 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 [[nodiscard]] inline std::string_view promotion_of(std::string_view info) noexcept {
     const std::string_view offset = info_field(info, "second_repl_offset");
     return offset.empty() || offset == "-1" ? std::string_view{} : info_field(info, "master_replid");
+}
+
+/// Returns the value in the reply to CONFIG GET, such as "appendfsync\nalways\n", or an empty string.
+[[nodiscard]] inline std::string_view config_value(std::string_view reply) noexcept {
+    take_field(reply, '\n');
+    return take_field(reply, '\n');
 }
 
 }}}  // namespace redlock::detail

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The Lua scripts for the two keys that describe a node. They run rarely, so they are always sent as text.
+// The keys that describe a node, and the script for its lists. mark.hpp has the other script.
 #pragma once
 
 #include <string>
@@ -9,33 +9,11 @@
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
-/// Returns the key `name`, "since" or "lists". In a cluster it is in the slot of the tag.
+/// Returns the key `name`, such as "lists". In a cluster it is in the slot of the tag.
 [[nodiscard]] inline std::string meta_key(std::string_view tag, std::string_view prefix,
                                           std::string_view name) {
     if (tag.empty()) return joined({prefix, name});
     return joined({"{", tag, "}:", prefix.empty() ? "redlock-" : prefix, name});
-}
-
-/// Maintains the *mark*, a key that says since when the node has had our data (R43). A server that started
-/// empty has no mark, whatever its uptime. ARGV[1] is 'any' or, in a cluster, the replication ID, so that a
-/// failover or a move of the slot resets the mark. The client passes that ID because some services forbid
-/// INFO in scripts. With ARGV[2], the script writes nothing. Returns "now since history", in seconds.
-inline constexpr std::string_view mark_text = R"(
-local history = ARGV[1]
-local now = redis.call('TIME')[1]
-local mark = redis.call('GET', KEYS[1])
-local since, known = string.match(mark or '', '^since (%d+) in (%w+)$')
-if mark and not since then return redis.error_reply('FOREIGN the key ' .. KEYS[1] .. ' is not ours') end
-if known ~= history or tonumber(since) > tonumber(now) then
-  since = now
-  if not ARGV[2] then redis.pcall('SET', KEYS[1], 'since ' .. since .. ' in ' .. history) end
-end
-return now .. ' ' .. since .. ' ' .. history)";
-
-/// Returns true if mark_text can store this replication ID. An ID of only zeros is a placeholder.
-[[nodiscard]] inline bool fits_mark(std::string_view id) noexcept {
-    return id.find_first_not_of('0') != std::string_view::npos &&
-           id.find_first_not_of("0123456789abcdefABCDEF") == std::string_view::npos;
 }
 
 /// Keeps a line "list written ends description" for each of up to 16 lists of nodes that are in use (R44).

@@ -19,11 +19,10 @@ struct Product {
     std::string_view name = "Redis";
     std::string_view version_field = "redis_version";
     std::string_view against_eviction = "maxmemory-policy noeviction";  ///< only the setting
-    /// Dragonfly and Kvrocks have no run_id, so they would never leave a quarantine.
     std::string_view against_forgetting =
         "back up its data, then CONFIG SET appendonly yes and the other steps of docs/operate/nodes.md; "
         "editing redis.conf first erases the data, and syncing slows every client's writes; or "
-        "leave the server as it is, and set Options::restart_quarantine to the longest ttl";
+        "leave the server as it is, and do not turn the quarantine off";
 };
 
 /// Reads INFO server. Each product also reports a redis_version, so an unknown one counts as Redis.
@@ -32,11 +31,10 @@ struct Product {
     constexpr std::array others{
         Product{Kind::valkey, "Valkey", "valkey_version"},
         Product{Kind::dragonfly, "Dragonfly", "dragonfly_version", "--cache_mode=false",
-                "another server for the locks; or keep it off for the longest ttl at each restart"},
+                "another server for the locks; or do not turn the quarantine off"},
         Product{Kind::garnet, "Garnet", "garnet_version", "--storage-tier",
                 "back up its data, then restart it with --aof, --aof-commit-wait and --recover, which slows "
-                "every client's writes; or leave the server as it is, and set Options::restart_quarantine to "
-                "the longest ttl"},
+                "every client's writes; or leave the server as it is, and do not turn the quarantine off"},
         Product{Kind::kvrocks, "Kvrocks", "kvrocks_version", "",
                 "rocksdb.write_options.sync yes, which slows every client's writes"}};
     for (const Product& product : others) {
@@ -82,13 +80,6 @@ struct Product {
 /// Reads INFO persistence.
 [[nodiscard]] inline bool may_have_incomplete_file(std::string_view persistence) noexcept {
     return !unfinished_rewrite(persistence).empty() && !is_routine_rewrite(persistence);
-}
-
-/// Reads INFO persistence. A service may hide the fields, so false does not mean that the file is missing.
-[[nodiscard]] inline bool shows_append_only_file(const Product& product,
-                                                 std::string_view persistence) noexcept {
-    if (product.kind == Product::Kind::garnet) return !persistence.empty();
-    return info_field(persistence, "aof_enabled") == "1" && !may_have_incomplete_file(persistence);
 }
 
 /// Reads INFO server. Returns true if scripts go on writing although min-replicas-to-write is not met.

@@ -22,6 +22,17 @@ using PerNode = SmallVector<T, 5>;
 /// The limit for any ttl: one year.
 inline constexpr std::chrono::milliseconds longest_ttl = std::chrono::hours{8'760};
 
+/// Returns the quarantine that is in force, or 0.
+[[nodiscard]] inline std::chrono::milliseconds quarantine_of(const Options& options) noexcept {
+    const std::chrono::milliseconds wanted = options.restart_quarantine.value_or(default_quarantine);
+    if (!options.ask_nodes || wanted.count() == 0) return {};
+    return std::max<std::chrono::milliseconds>(wanted, std::chrono::seconds{1});
+}
+
+[[nodiscard]] inline bool has_quarantine(const Options& options) noexcept {
+    return quarantine_of(options).count() > 0;
+}
+
 /// Returns how much to subtract from a ttl, because the nodes' clocks and ours may run at different speeds.
 [[nodiscard]] inline std::chrono::nanoseconds drift_of(std::chrono::milliseconds ttl,
                                                        const Options& options) noexcept {
@@ -102,8 +113,7 @@ class Tally {
 [[nodiscard]] inline std::chrono::milliseconds default_margin(std::chrono::milliseconds wanted,
                                                               std::chrono::milliseconds ttl,
                                                               const Options& options) noexcept {
-    const bool has_quarantine = options.restart_quarantine > std::chrono::milliseconds{0};
-    const auto span = has_quarantine ? std::min(ttl, *options.restart_quarantine) : ttl;
+    const auto span = has_quarantine(options) ? std::min(ttl, quarantine_of(options)) : ttl;
     return std::min({wanted, span / 3, longest_margin(ttl, options)});
 }
 

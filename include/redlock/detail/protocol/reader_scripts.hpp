@@ -105,8 +105,9 @@ local function foreign_set(i)
 end)";
 
 /// Takes a fencing value for each resource, and notes its previous counter. A reader that joins a reading
-/// gets the counter unchanged if the counter is above the floor. `all` and `at` are as in next_values().
-/// `take_keys` runs before the counters are written, and may return a denial.
+/// gets the counter unchanged if that is above the floor, and less than half a second old. An older one may
+/// have come back with a snapshot, after a writer has had a larger one. `all` and `at` are as in
+/// next_values(). `take_keys` runs before the counters are written, and may return a denial.
 inline constexpr std::string_view take_values = R"(
 local function take_values(all, at, fence_ttl, take_keys)
   local values, lefts = next_values(fenced and k or 0, at, 1, all)
@@ -114,7 +115,10 @@ local function take_values(all, at, fence_ttl, take_keys)
   local denied = take_keys and take_keys()
   if denied or not fenced then return denied or {1} end
   for i, r in ipairs(all) do
-    if r.floor then values[i] = r.counter > r.floor and r.counter or math.max(values[i], r.floor + 1) end
+    if r.floor then
+      local is_fresh = r.counter > r.floor and values[i] - r.counter < 500000
+      values[i] = is_fresh and r.counter or math.max(values[i], r.floor + 1)
+    end
     set_counter(KEYS[k + i], lefts[i], digits(values[i]), fence_ttl, held_for(r))
   end
   return {1, unpack(values)}

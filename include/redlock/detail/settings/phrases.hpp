@@ -34,8 +34,7 @@ inline void add_option_phrases(Wording::Phrases& phrases, const Sources& sources
     phrases.push_back({"TlsOptions::cert_file and key_file", called("cert") + " and " + called("key")});
     for (const auto& [option, name] : name_of_option) phrases.push_back({option, called(name)});
     phrases.push_back({"restart_quarantine = 0", called("quarantine") + " = 0"});
-    phrases.push_back({"without restart_quarantine it", "without " + called("quarantine") + " it"});
-    phrases.push_back({"and restart_quarantine is", "and " + called("quarantine") + " is"});
+    if (!sources.has_environment) phrases.push_back({"REDLOCK_QUARANTINE=0", called("quarantine") + " = 0"});
     phrases.push_back({"Options::tls", "pass redlock::openssl_tls to Settings"});
 }
 

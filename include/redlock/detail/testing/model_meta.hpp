@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Does in C++ what the Lua scripts in protocol/meta_scripts.hpp do.
+// Does in C++ what the Lua scripts in protocol/mark.hpp and protocol/meta_scripts.hpp do.
 #pragma once
 
 #include <algorithm>
@@ -8,9 +8,11 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "redlock/detail/base/fields.hpp"
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/protocol/mark.hpp"
 #include "redlock/detail/testing/model_store.hpp"
 #include "redlock/detail/testing/resp.hpp"
 
@@ -22,23 +24,28 @@ class ModelMeta {
 
     ModelMeta(ModelStore& store, std::string_view key) : store_{store}, key_{key} {}
 
-    /// Runs mark_text. `history` is the replication ID, or "any".
-    ModelReply mark(std::string_view history, bool writes) {
-        const std::int64_t now = store_.now_ms() / 1000;
-        std::int64_t since = now;
-        bool is_current = false;
-        if (const ModelStore::Entry* entry = store_.find(key_)) {
-            if (!ModelStore::is_string(*entry)) return ModelReply::wrong_type();
-            std::string_view text = entry->value;
-            if (take_field(text, ' ') != "since") return foreign();
-            since = ModelStore::number(take_field(text, ' '));
-            is_current = text == joined({"in ", history}) && since <= now;
-        }
-        if (!is_current) {
-            since = now;
-            if (writes) set(joined({"since ", since, " in ", history}), ModelStore::forever_ms);
-        }
-        return ModelReply::words(joined({now, " ", since, " ", history}));
+    /// Runs mark_text, whose ARGV is `arguments`.
+    ModelReply mark(Words arguments) {
+        const auto now = static_cast<std::uint64_t>(store_.now_ms());
+        const ModelStore::Entry* entry = store_.find(key_);
+        if (entry != nullptr && !ModelStore::is_string(*entry)) return ModelReply::wrong_type();
+        const std::string found = entry != nullptr ? entry->value : "";
+        Mark known = mark_in(entry != nullptr ? std::string_view{found} : arguments[3]);
+        if (entry != nullptr && known.text.empty() && !found.starts_with("since ")) return foreign();
+        if (arguments[0] != "-" && arguments[0] != known.run_id) known.evictions = known.promotion = "";
+        const auto newest = [&](std::size_t i, std::string_view part) {
+            return arguments[i] == "-" && !part.empty() ? part : arguments[i];
+        };
+        const std::string rest = joined(
+            {" ", newest(0, known.run_id), " ", newest(1, known.evictions), " ", newest(2, known.promotion)});
+        const bool is_last =
+            found == arguments[3] || std::cmp_greater_equal(known.since_ms, ModelStore::number(arguments[4]));
+        if (found == joined({known.since_ms, rest}) && known.since_ms <= now && is_last)
+            return ModelReply::words(joined({now, "\n", found}));
+        if (arguments[5] != "1") return ModelReply::words(joined({now}));
+        store_.before_write();
+        store_.put(key_, joined({now, rest}), ModelStore::forever_ms);
+        return ModelReply::words(joined({now, "\n", now, rest, "\n", known.text.empty() ? "" : found}));
     }
 
     ModelReply lists(Words arguments) {
@@ -80,7 +87,7 @@ class ModelMeta {
         return ModelReply::error(joined({"FOREIGN the key ", printable(key_), " is not ours"}));
     }
 
-    /// Both scripts go on if their write is refused.
+    /// The script goes on if its write is refused.
     void set(std::string_view value, std::int64_t expires_ms) {
         if (!store_.write_refusal().empty()) return;
         store_.before_write();

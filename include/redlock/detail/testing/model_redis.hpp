@@ -11,7 +11,9 @@
 #include <string>
 #include <string_view>
 
+#include "redlock/detail/base/format.hpp"
 #include "redlock/detail/protocol/every_script.hpp"
+#include "redlock/detail/protocol/mark.hpp"
 #include "redlock/detail/protocol/meta_scripts.hpp"
 #include "redlock/detail/testing/model_channels.hpp"
 #include "redlock/detail/testing/model_meta.hpp"
@@ -39,6 +41,33 @@ class ModelRedis {
     } catch (const ModelStore::WriteRefused&) {
         return ModelReply::error(store_.write_refusal());
     }
+
+    /// What INFO shows of the server's past.
+    struct History {
+        bool may_evict = false;
+        std::int64_t evictions = 0;
+        std::string promotion{};  ///< the replication ID, once it has been a replica
+        bool is_replica = false;
+    };
+    History history;
+
+    /// Returns those lines of INFO.
+    [[nodiscard]] std::string info() const {
+        return joined({"role:", history.is_replica ? "slave" : "master", "\r\nmaster_replid:",
+                       history.promotion, "\r\nsecond_repl_offset:", history.promotion.empty() ? "-1" : "1",
+                       "\r\nmaxmemory_policy:", history.may_evict ? "volatile-lru" : "noeviction",
+                       "\r\nevicted_keys:", history.evictions, "\r\n"});
+    }
+
+    /// Writes the mark of a server that has forgotten nothing since 1970.
+    void put_old_mark(std::string_view key, std::string_view run_id) {
+        store_.put(key,
+                   joined({"0 ", run_id, " ", history.evictions, " ",
+                           history.promotion.empty() ? "-" : history.promotion}),
+                   ModelStore::forever_ms);
+    }
+    /// While this is on, the server has such a mark under whatever name a client asks for.
+    void set_has_old_marks(bool has_them) noexcept { has_old_marks_ = has_them; }
 
     // ---- faults ------------------------------------------------------------------------------------
 
@@ -91,6 +120,7 @@ class ModelRedis {
         if (name == "ZCARD" && words.size() == 2) return zcard(words[1]);
         if (name == "HSET" && words.size() == 4) return hset(words[1]);
         if (name == "TIME" && words.size() == 1) return time();
+        if (name == "INFO") return ModelReply::words(info());
         return ModelReply::unsupported(std::string{"this form of "}.append(name));
     }
 
@@ -200,7 +230,10 @@ class ModelRedis {
     ModelReply eval(Words words) {
         if (words.size() >= 5 && words[2] == "1") {
             ModelMeta meta{store_, words[3]};
-            if (words[1] == mark_text) return meta.mark(words[4], /*writes=*/words.size() == 5);
+            if (words[1] == mark_text && words.size() == 10) {
+                if (has_old_marks_ && !store_.exists(words[3])) put_old_mark(words[3], words[4]);
+                return meta.mark(words.subspan(4));
+            }
             if (words[1] == lists_text) return meta.lists(words.subspan(4));
         }
         for (std::size_t i = 0; i < every_script.size(); ++i) {
@@ -236,6 +269,7 @@ class ModelRedis {
     std::array<bool, every_script.size()> known_{};
     ModelChannels channels_;
     bool may_use_queues_ = true;
+    bool has_old_marks_ = false;
 };
 
 }}}  // namespace redlock::detail

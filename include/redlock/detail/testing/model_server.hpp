@@ -31,9 +31,11 @@ class ModelServer {
         bool is_closed = false;  ///< the owner should disconnect the client
     };
 
-    /// `name` must be unique. The server starts with an uptime that exceeds any restart_quarantine.
+    /// `name` must be unique. The server is in no quarantine until it forgets.
     ModelServer(std::string name, std::int64_t wall_us)
-        : name_{std::move(name)}, now_us_{wall_us}, started_us_{wall_us - 400 * day_us} {}
+        : name_{std::move(name)}, now_us_{wall_us}, started_us_{wall_us - 400 * day_us} {
+        redis_.set_has_old_marks(true);
+    }
 
     void set_time(std::int64_t wall_us) {
         now_us_ = wall_us;
@@ -67,13 +69,12 @@ class ModelServer {
 
     // ---- faults ------------------------------------------------------------------------------------
 
-    /// Acts as a new process with the same keys.
-    void restart() noexcept {
-        ++run_;
-        started_us_ = now_us_;
-        redis_.forget_scripts();
+    /// Keeps the keys and the run ID, so that no quarantine begins.
+    void restart() noexcept { redis_.forget_scripts(); }
+    void forget() {
+        redis_.set_has_old_marks(false);
+        store().forget_all();
     }
-    void forget() { store().forget_all(); }
     void set_refuses_writes(bool refuses) noexcept { refuses_writes_ = refuses; }
 
     [[nodiscard]] std::chrono::steady_clock::time_point told_time_at() const noexcept {
@@ -196,9 +197,9 @@ class ModelServer {
     /// Returns all sections, whichever the client asked for.
     [[nodiscard]] std::string info() const {
         const std::int64_t uptime = std::max<std::int64_t>(0, now_us_ / 1'000'000 - started_us_ / 1'000'000);
-        return joined({"redis_version:7.2.0\r\nredis_mode:standalone\r\nrun_id:", name_, "-", run_,
+        return joined({"redis_version:7.2.0\r\nredis_mode:standalone\r\nrun_id:", name_,
                        "\r\nuptime_in_seconds:", uptime,
-                       "\r\nrole:master\r\nconnected_slaves:0\r\nmaxmemory:0\r\naof_enabled:1\r\n"});
+                       "\r\nconnected_slaves:0\r\nmaxmemory:0\r\naof_enabled:1\r\n", redis_.info()});
     }
 
     [[nodiscard]] std::string client_command(std::uint32_t id, std::string_view what, Words words) {
@@ -243,7 +244,6 @@ class ModelServer {
     std::int64_t started_us_;
     std::chrono::steady_clock::time_point told_time_at_{};
     std::uint32_t next_id_ = 1;
-    std::uint32_t run_ = 0;
     bool refuses_writes_ = false;
 };
 

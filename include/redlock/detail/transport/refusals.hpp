@@ -15,7 +15,17 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 /// Shared by all connections of a node.
 class Refusals {
    public:
-    enum class Question : std::uint8_t { info, id, set_name, kill, load, by_name, scripts, subscribe, mark };
+    enum class Question : std::uint8_t {
+        info,
+        id,
+        set_name,
+        kill,
+        load,
+        by_name,
+        scripts,
+        subscribe,
+        config
+    };
     static constexpr std::size_t question_count = 9;
 
     /// A refused command is tried again after this time, or as soon as the server process changes.

@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
@@ -33,6 +34,7 @@ struct NodeMemory final : Counted {
     /// A call of Options::credentials that is in progress, or that finished too late for its connect.
     System::CredentialsPtr credentials_call{};
     System::CredentialsPtr sentinel_credentials_call{};
+    std::uint32_t moves = 0;    ///< how often the host name has moved to another server
     bool has_answered = false;  ///< a server has replied to a login, so the URI is right about TLS
 };
 

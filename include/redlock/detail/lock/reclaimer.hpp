@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+// Puts a lease's keys back on nodes that have forgotten them, while their pause keeps rivals out (R80).
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+
+#include "redlock/detail/base/assert.hpp"
+#include "redlock/detail/base/lazy.hpp"
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/core/lease.hpp"
+#include "redlock/detail/engine/scheduler.hpp"
+#include "redlock/detail/lock/lease_events.hpp"
+#include "redlock/detail/lock/reporter.hpp"
+#include "redlock/detail/lock/round_factory.hpp"
+#include "redlock/task.hpp"
+
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
+
+/// A reclaim proves nothing by itself: only a quorum's yes to the request that follows does. Driver only.
+template <class = Lazy>
+class Reclaimer {
+   public:
+    Reclaimer(Scheduler& scheduler, RoundFactory& rounds, const Reporter* reporter)
+        : scheduler_{scheduler}, rounds_{rounds}, reporter_{reporter} {}
+
+    /// Returns true if an extension or a confirmation lacks a quorum, and a reclaim may change that.
+    [[nodiscard]] bool may_help(const Round& round) const {
+        if (round.verdict() == Verdict::success || round.verdict() == Verdict::cancelled) return false;
+        return !round.keys()->is_revoked() && scheduler_.nodes().count_forgetful(round) > 0;
+    }
+
+    /// Restores the keys, and replaces `round` by `ask()`. It repeats that for half a second, because a
+    /// rival's attempt may have the keys for a round trip. Returns true if a quorum's no is the last word.
+    template <class Ask>
+    Task<bool> reclaim(Lease& lease, Ref<ExtensionRound>& round, Ask ask, Call* call) {
+        using namespace std::chrono_literals;
+        const TimePoint began = scheduler_.now();
+        for (int tries = 0; may_help(*round); ++tries) {
+            if (tries >= 3 && has_passed(began + 500ms, scheduler_.now())) co_return round->tally.is_denied();
+            if (tries > 0) co_await scheduler_.sleep_until(scheduler_.now() + 1ms * (1 << tries), call);
+            const bool has_lifted = co_await restore(lease, *round, call);
+            if (has_lifted) co_await restore(lease, *round, call);
+            if (!lease.may_restore(scheduler_.now())) co_return false;
+            round = ask();
+            co_await scheduler_.verdict_of(round, call);
+        }
+        REDLOCK_MARK("reclaimed", round->verdict() == Verdict::success);
+        if (reporter_ && round->verdict() == Verdict::success) reporter_->on_reclaimed(lease, began);
+        co_return false;
+    }
+
+   private:
+    /// Returns true if a counter was in the way. An attempt that did not count has raised it, so the ceiling
+    /// follows.
+    Task<bool> restore(Lease& lease, const Round& failed, Call* call) {
+        const RoundPtr round = may_help(failed) ? rounds_.restore(lease) : nullptr;
+        if (!round) co_return false;
+        for (std::size_t i = 0; i < scheduler_.size(); ++i) {
+            if (!scheduler_.nodes()[i].has_forgotten_keys_of(failed)) round->skip(i);
+        }
+        co_await scheduler_.verdict_of(round, call);
+        bool has_lifted = false;
+        for (std::size_t i = 0; i < scheduler_.size(); ++i) {
+            const Ballot& ballot = round->ballots[i];
+            if (ballot.vote != Vote::absent || ballot.values.empty()) continue;
+            if (!scheduler_.nodes()[i].has_forgotten_keys_of(*round)) continue;  // its pause has ended
+            REDLOCK_MARK("ceiling_lifted", true);
+            lease.lift_ceiling(ballot.values.front());
+            has_lifted = true;
+        }
+        co_return has_lifted;
+    }
+
+    Scheduler& scheduler_;
+    RoundFactory& rounds_;
+    const Reporter* const reporter_;  ///< null without an observer
+};
+
+}}}  // namespace redlock::detail
