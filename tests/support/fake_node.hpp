@@ -169,8 +169,21 @@ class FakeNode {
     return FakeNode{std::move(behaviour), family};
 }
 
-// Replies like a correct master with no keys: OK to a SET, 1 to a script, valid replies to a login.
+// Returns true for the mark's script, and for a GET of the mark.
+[[nodiscard]] inline bool is_about_mark(const Request& request) {
+    const std::size_t key = request.size() > 3 && request[0] == "EVAL" ? 3 : 1;
+    if (request.size() <= key || (key == 1 && request[0] != "GET")) return false;
+    return request[key].ends_with("redlock-since") || request[key].ends_with("redlock-epoch");
+}
+
+// Answers such a request like a server that has forgotten nothing since 1970.
+[[nodiscard]] inline Answer old_mark_answer(const Request& request) {
+    return bulk(request[0] == "GET" ? "0 - - -" : "1800000000000\n0 - - -");
+}
+
+// Replies like a correct master with only an old mark: OK to a SET, 1 to a script, valid replies to a login.
 [[nodiscard]] inline Answer agreeable_answer(const Request& request) {
+    if (is_about_mark(request)) return old_mark_answer(request);
     const auto word = [&](std::size_t index) {
         return index < request.size() ? request[index] : std::string{};
     };
@@ -191,10 +204,12 @@ class FakeNode {
 }
 
 // A correct master, except for requests that start with a key of `exceptions`: {{"SET", "-READONLY no\r\n"}}.
+// They do not apply to the mark.
 [[nodiscard]] inline FakeNode agreeable_node(std::map<std::string, std::string> exceptions = {},
                                              Family family = Family::unix_socket) {
     return scripted_node(
         [exceptions = std::move(exceptions)](const Request& request) {
+            if (is_about_mark(request)) return old_mark_answer(request);
             const auto found = request.empty() ? exceptions.end() : exceptions.find(request[0]);
             return found != exceptions.end() ? Answer{found->second} : agreeable_answer(request);
         },

@@ -67,11 +67,9 @@ class Recorder : public Observer {
     }
     void on_renewal_late(const RenewalLateEvent& event) override { add(event, "renewal_late"); }
     void on_lost(const LostEvent& event) override {
-        using Reason = LostEvent::Reason;
-        add(event, event.reason == Reason::expired   ? "lost expired"
-                   : event.reason == Reason::revoked ? "lost revoked"
-                                                     : "lost renew_limit");
+        add(event, "lost " + std::string{to_string(event.reason)});
     }
+    void on_reclaimed(const ReclaimedEvent& event) override { add(event, "reclaimed"); }
     void on_released(const ReleasedEvent& event) override {
         using Way = ReleasedEvent::Way;
         const std::string way = event.way == Way::unlocked    ? "unlocked "

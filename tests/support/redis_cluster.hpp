@@ -45,6 +45,11 @@ class RedisCluster {
     [[nodiscard]] RedisServer& other_master(const std::string& tag);
     [[nodiscard]] RedisServer& replica_of(RedisServer& master);
 
+    // See RedisServer::write_old_mark(). Without it, a tag's first client waits for the quarantine.
+    void write_old_mark(const std::string& tag) {
+        master_of(tag).write_old_mark("{" + tag + "}:redlock-epoch");
+    }
+
     // ---- moving a slot, with the commands of redis-cli --cluster reshard --------------------------------
 
     struct Move {
