@@ -320,7 +320,7 @@ TEST(Async, R28_run_for_takes_any_duration) {
 
 TEST(AsyncLoop, the_handle_says_when_to_poll) {
     Cluster cluster{3};
-    auto locks = connect_to(cluster);
+    auto locks = connect_to(cluster, without_quarantine());
     const int handle = locks.native_handle();
     EXPECT_EQ(locks.native_handle(), handle);
     const auto other = connect_to(cluster);
@@ -618,7 +618,7 @@ TEST(AsyncEnd, a_lock_outlives_its_redlock) {
 // The child has copies of the sockets, so the kernel keeps watching a socket that only the parent has closed.
 TEST(AsyncLoop, is_not_woken_for_sockets_that_are_closed) {
     Cluster cluster{3};
-    auto locks = connect_to(cluster);
+    auto locks = connect_to(cluster, without_quarantine());
     pollfd ready{locks.native_handle(), POLLIN, 0};
     const auto lock_once = [&]() -> Started {
         EXPECT_TRUE(got(co_await locks.async_lock("name", {.ttl = 60s, .wait = 10s})));

@@ -87,7 +87,7 @@ TEST_F(CInput, durations) {
 }
 
 TEST_F(CInput, flags_and_names) {
-    EXPECT_THAT(locks.acquire("a", 1s, 0ms, 4U | REDLOCK_RENEW), is_invalid("does not know the flags 4"));
+    EXPECT_THAT(locks.acquire("a", 1s, 0ms, 8U | REDLOCK_RENEW), is_invalid("does not know the flags 8"));
     EXPECT_THAT(locks.acquire("a", 1s, 0ms, 1U << 31U), is_invalid("2147483648"));
     EXPECT_THAT(locks.acquire("", 1s), is_invalid("empty name"));
     EXPECT_THAT(locks.acquire(std::string{"a\0b", 3}, 1s), is_invalid("NUL"));
@@ -107,7 +107,7 @@ TEST_F(CInput, settings) {
     EXPECT_THAT(opening({"host", "", nullptr}), is_invalid("the setting host is empty"));
     EXPECT_THAT(opening({"host", "a", "port", "65536", nullptr}), is_invalid("the setting port"));
     EXPECT_THAT(opening({"host", "a", "quarantine", "-1s", nullptr}), is_invalid("the setting quarantine"));
-    EXPECT_THAT(opening({"nodes", "redis+sentinel://a/main", nullptr}), is_invalid("QUARANTINE must be set"));
+    EXPECT_THAT(opening({"nodes", "redis+sentinel://a/main", nullptr}), is_ok());
     EXPECT_THAT(opening({"host", "a", "quarantine", "10000", nullptr}), is_invalid("needs a unit"));
     EXPECT_THAT(opening({"host", "a", "quarantine", "30", nullptr}), is_ok());
     EXPECT_THAT(opening({"environment", "no", nullptr}), is_invalid("no nodes"));

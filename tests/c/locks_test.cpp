@@ -127,7 +127,8 @@ TEST_F(CLocks, a_server_that_hangs_or_is_down_has_its_codes) {
     EXPECT_THAT(locks.acquire("b", 60s), Is(REDLOCK_UNREACHABLE, "'b'"));
 }
 
-TEST_F(CLocks, a_wait_outlasts_an_outage) {
+TEST_F(CLocks, a_wait_outlasts_an_outage_and_its_quarantine) {
+    locks = {{{"host", server.socket_path()}, {"quarantine", "1s"}}, Lines::add, &lines};
     server.kill();
     auto waiter = std::async(std::launch::async, [&] { return locks.acquire("a", 60s, cxx11::forever); });
     EXPECT_THAT(lines.first_with(" is down: "), ::testing::StartsWith("4 "));

@@ -49,16 +49,8 @@ TEST(CSettings, a_client_takes_variables_lists_and_ranges) {
         cxx11::Client{std::vector<cxx11::Setting>{{"owner", "me"}}},
     };
     for (cxx11::Client& each : same) EXPECT_THAT(each.acquire("a", 60s), Is(REDLOCK_CONTENDED, "'a'"));
+    server.write_old_mark("redlock-since", 3);
     EXPECT_THAT((cxx11::Client{{"host", path}, {"db", "3"}}.acquire("a", 60s)), is_ok());
-}
-
-TEST(CSettings, a_wait_outlasts_the_quarantine) {
-    RedisServer server;
-    Lines lines;
-    cxx11::Client long_one{{{"host", server.socket_path()}, {"quarantine", "1h"}}, Lines::add, &lines};
-    EXPECT_THAT(long_one.acquire("a", 1s), Is(REDLOCK_UNREACHABLE, "only if its wait is longer"));
-    cxx11::Client short_one{{{"host", server.socket_path()}, {"quarantine", "1s"}}, Lines::add, &lines};
-    EXPECT_THAT(short_one.acquire("a", 1s, patience), is_ok());
 }
 
 TEST(CSettings, sentinel) {

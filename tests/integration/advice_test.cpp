@@ -52,7 +52,7 @@ class FirstRewrite : public testing::Test {
     }
 
     // Returns what check() has seen, or nothing if it passes.
-    [[nodiscard]] std::string doubt(const Options& options = patient()) const {
+    [[nodiscard]] std::string doubt(const Options& options = without_quarantine()) const {
         Redlock locks{server.uri(), options};
         return finding_of(locks, Finding::Code::not_durable).value_or(Finding{}).what;
     }
@@ -73,7 +73,7 @@ TEST_F(FirstRewrite, check_does_not_pass_while_it_waits_for_a_snapshot) {
     server.query({"BGSAVE"});
     configure("appendonly", "yes");
     EXPECT_THAT(doubt(), HasSubstr("aof_rewrite_scheduled:1"));
-    EXPECT_THAT(doubt(quarantined_for(1ms)), HasSubstr("aof_rewrite_scheduled:1"));
+    EXPECT_THAT(doubt(patient()), HasSubstr("aof_rewrite_scheduled:1"));
     let_rewrite_succeed();
     EXPECT_EQ(doubt(), "");
 }
@@ -99,13 +99,12 @@ TEST_F(FirstRewrite, check_does_not_pass_after_appendonly_was_turned_off_and_on)
     EXPECT_THAT(doubt(), HasSubstr("aof_rewrite_in_progress:1"));
 }
 
-TEST_F(FirstRewrite, the_log_warns_and_excuses_no_long_ttl_until_it_has_succeeded) {
+TEST_F(FirstRewrite, the_log_warns_until_it_has_succeeded_unless_there_is_a_quarantine) {
     configure("appendonly", "yes");
-    EXPECT_THAT(logged(patient(), "lock twice"), ElementsAre(HasSubstr("do not restart it")));
-    EXPECT_THAT(logged(quarantined_for(1ms), "a ttl of"), testing::SizeIs(1));
-    let_rewrite_succeed();
+    EXPECT_THAT(logged(without_quarantine(), "lock twice"), ElementsAre(HasSubstr("do not restart it")));
     EXPECT_THAT(logged(patient(), "lock twice"), IsEmpty());
-    EXPECT_THAT(logged(quarantined_for(1ms), "a ttl of"), IsEmpty());
+    let_rewrite_succeed();
+    EXPECT_THAT(logged(without_quarantine(), "lock twice"), IsEmpty());
 }
 
 // Sets min-replicas-to-write higher than the server can meet, and returns true if a script still writes.

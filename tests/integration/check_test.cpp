@@ -90,7 +90,8 @@ TEST(Check, Finds_nothing_if_nothing_is_wrong_and_changes_nothing) {
         ASSERT_TRUE(node.clock_offset);
         EXPECT_LT(std::chrono::abs(*node.clock_offset), 1s);
         EXPECT_FALSE(node.clock_jump);
-        EXPECT_TRUE(cluster[i].keys().empty());
+        EXPECT_THAT(cluster[i].keys(), testing::ElementsAre("redlock-since"));
+        EXPECT_EQ(cluster[i].info("persistence", "rdb_changes_since_last_save"), "1") << "only the old mark";
         EXPECT_EQ(cluster[i].info("stats", "total_error_replies").empty(), false);
     }
     EXPECT_THAT(to_string(report), HasSubstr("no problems"));
@@ -103,7 +104,7 @@ TEST(Check, Finds_that_a_node_may_forget_or_evict_locks) {
     cluster[0].query({"CONFIG", "SET", "appendonly", "no"});
     cluster[1].query({"CONFIG", "SET", "appendfsync", "everysec"});
     cluster[2].query({"CONFIG", "SET", "maxmemory-policy", "allkeys-lru"});
-    CheckReport report = check_of(cluster.uris());
+    CheckReport report = check_of(cluster.uris(), without_quarantine());
     EXPECT_EQ(codes_of(report), (std::vector{Code::not_durable, Code::not_durable}))
         << "nothing is evicted if there is no memory limit: " << report;
     EXPECT_EQ(found(report, Code::not_durable, 0).what, "appendonly is no");
@@ -112,17 +113,20 @@ TEST(Check, Finds_that_a_node_may_forget_or_evict_locks) {
     EXPECT_FALSE(report);
 
     cluster[2].query({"CONFIG", "SET", "maxmemory", "100mb"});
-    report = check_of(cluster.uris());
+    report = check_of(cluster.uris(), without_quarantine());
     const Finding evicts = found(report, Code::evicts, 2);
     EXPECT_EQ(evicts.severity, Severity::error);
     EXPECT_EQ(evicts.endpoint, cluster[2].uri());
     EXPECT_EQ(evicts.what, "maxmemory is 100.00M, maxmemory-policy allkeys-lru");
     EXPECT_THAT(evicts.remedy, HasSubstr("maxmemory-policy noeviction"));
 
-    Options options = patient();
-    options.restart_quarantine = 1h;
-    report = check_of(cluster.uris(), options);
-    EXPECT_FALSE(has(report, Code::not_durable)) << "the quarantine makes up for missing persistence";
+    report = check_of(cluster.uris());
+    EXPECT_TRUE(report.findings.empty()) << "the quarantine makes up for all that: " << report;
+
+    for (RedisServer& node : cluster) node.query({"FLUSHALL"});
+    Redlock locks = connect_to(cluster);
+    ASSERT_FALSE(got(locks.lock("name", one_attempt)));
+    report = locks.check().value();
     EXPECT_EQ(found(report, Code::quarantined, 0).severity, Severity::error)
         << "all three nodes are in quarantine, so nothing can be locked: " << report;
     EXPECT_THAT(found(report, Code::quarantined, 0).what, HasSubstr(" s more"));
@@ -146,7 +150,7 @@ TEST(Check, Finds_nodes_that_are_not_independent_masters) {
     ServerOptions clustered = tcp;
     clustered.is_cluster_member = true;
     RedisServer member{clustered};
-    cluster[1].query({"REPLICAOF", "127.0.0.1", "1"});
+    cluster[1].query({"REPLICAOF", "127.0.0.1", std::to_string(Endpoint{dead_tcp_uri()}.port())});
     const CheckReport report =
         check_of({cluster[0].uri(), cluster[0].tcp_uri(), cluster[1].uri(), member.uri(), dead_unix_uri()});
     const bool is_first_named = has(report, Code::same_server) && !report.nodes[0].has_answered;
@@ -270,7 +274,7 @@ TEST(Check, An_old_server_is_found) {
     FakeNode ancient = of_version("4.0.14");
     FakeNode old = of_version("6.0.16");
     FakeNode recent = of_version("8.0.0");
-    const CheckReport report = check_of({ancient.uri(), old.uri(), recent.uri()});
+    const CheckReport report = check_of({ancient.uri(), old.uri(), recent.uri()}, without_quarantine());
     EXPECT_EQ(found(report, Code::too_old, 0).severity, Severity::error) << report;
     EXPECT_EQ(found(report, Code::too_old, 1).severity, Severity::note) << report;
     EXPECT_THAT(found(report, Code::too_old, 2).what, HasSubstr("not found"));
@@ -297,11 +301,10 @@ TEST(Check, A_sentinel_is_distinguished_from_a_server) {
 
 TEST(Check, A_sentinel_that_needs_a_password_is_reported_with_the_option_to_set) {
     FakeSentinel guarded{{.port = 1, .password = "s3cret"}};
-    Options options = patient();
-    options.restart_quarantine = 10s;
-    const CheckReport report = check_of({sentinel_uri({guarded.place()})}, options);
+    const CheckReport report = check_of({sentinel_uri({guarded.place()})}, without_quarantine());
     EXPECT_THAT(found(report, Code::login_refused, 0).remedy, HasSubstr("sentinel_password")) << report;
-    EXPECT_THAT(found(report, Code::failover, std::nullopt).remedy, HasSubstr("longest ttl")) << report;
+    EXPECT_THAT(found(report, Code::failover, std::nullopt).remedy, HasSubstr("restart_quarantine unset"))
+        << report;
 }
 
 TEST(Check, A_sentinel_that_has_no_password_or_is_full_gets_its_own_remedy) {
@@ -364,8 +367,9 @@ class CheckedRights : public ::testing::Test {
 
     // The user gets every right but this one.
     void expect_remedy_without(const std::string& right) {
-        std::vector<std::string> rule{"reset",         "on",         ">secret", "~orders/*", "~{orders/*",
-                                      "resetchannels", "&redlock:*", "+select", "+subscribe"};
+        std::vector<std::string> rule{
+            "reset",         "on",         ">secret", "~orders/*", "~{orders/*", "~redlock-since",
+            "resetchannels", "&redlock:*", "+select", "+subscribe"};
         rule.insert(rule.end(), probed_rights.begin(), probed_rights.end());
         std::erase(rule, right);
         set_user(rule);
@@ -385,7 +389,8 @@ class CheckedRights : public ::testing::Test {
 };
 
 TEST_F(CheckedRights, Missing_rights_are_reported_with_the_command_that_grants_them) {
-    set_user({"reset", "on", ">secret", "~orders/*", "~{orders/*", "resetchannels", "&redlock:*", "+@all"});
+    set_user({"reset", "on", ">secret", "~orders/*", "~{orders/*", "~redlock-since", "resetchannels",
+              "&redlock:*", "+@all"});
     EXPECT_FALSE(has(check("orders/42"), Code::missing_rights)) << check("orders/42");
     for (const std::string& right : probed_rights) expect_remedy_without(right);
 }
@@ -413,7 +418,8 @@ TEST_F(CheckedRights, Key_and_channel_rights_are_checked_too) {
 }
 
 TEST_F(CheckedRights, A_refusal_of_writes_is_found_if_only_some_keys_may_be_written) {
-    set_user({"reset", "on", ">secret", "~orders/*", "~{orders/*", "resetchannels", "&redlock:*", "+@all"});
+    set_user({"reset", "on", ">secret", "~orders/*", "~{orders/*", "~redlock-since", "resetchannels",
+              "&redlock:*", "+@all"});
     node.query({"CONFIG", "SET", "min-replicas-to-write", "1"});
     EXPECT_THAT(found(check("orders/42"), Code::writes_refused, 0).what, HasSubstr("NOREPLICAS"));
     EXPECT_EQ(found(check(), Code::writes_unknown, 0).severity, Severity::note);
@@ -442,7 +448,7 @@ TEST_F(CheckedRights, The_consequence_of_each_missing_right_is_reported) {
         set_user({"reset", "on", ">secret", "~*", "&*", "+@all", rights...});
         return found(check(), Code::missing_rights, 0).why;
     };
-    EXPECT_THAT(why_without("-info"), HasSubstr("one server have two votes"));
+    EXPECT_THAT(why_without("-info"), HasSubstr("it may not grant locks"));
     EXPECT_THAT(why_without("-client", "+client|id", "+client|setname"), HasSubstr("leave a key until"));
     EXPECT_THAT(why_without("-del"), HasSubstr("cannot release"));
     EXPECT_THAT(why_without("-pexpire"), HasSubstr("cannot extend"));

@@ -27,7 +27,7 @@ class ClusterChaos : public testing::Test {
     static constexpr auto ttl = 3s;
 
     [[nodiscard]] static Options options() {
-        Options options = quarantined_for(ttl + 5s);
+        Options options = quarantined_for(ttl);
         options.node_timeout = 500ms;
         options.connect_timeout = 2s;
         options.reconnect_max = 500ms;
@@ -55,11 +55,11 @@ class ClusterChaos : public testing::Test {
     // Each fault hits one cluster. The next comes when that cluster votes again, as the documentation asks.
     template <class NextFault>
     void run(const NextFault& next_fault) {
+        for (RedisCluster& cluster : clusters) cluster.write_old_mark("t");
         Redlock holder = connect();
         const auto held = holder.lock("{t}held", {.ttl = ttl, .wait = 60s, .renew = true});
         ASSERT_TRUE(held) << held.error().message();
-        // One cluster may still have been in quarantine. The lock survives a fault only after a renewal has
-        // restored its key there (R12).
+        // A quorum has granted the lock, and the third cluster may be late.
         for (RedisCluster& cluster : clusters) {
             RedisServer& master = cluster.master_of("t");
             ASSERT_TRUE(
@@ -122,6 +122,10 @@ TEST(ClusterGrowth, R42_shards_go_on_locking_while_each_cluster_is_resharded) {
     const auto connect = [&] { return Shards::over_tags(uris_of(clusters, "t"), 4, quarantined_for(2s)); };
     Workload load{{.names = {"a", "b", "c", "d", "e", "f"}, .ttl = 2s, .longest_hold = 200ms}};
     Shards watcher = connect();
+    for (RedisCluster& cluster : clusters) {
+        for (std::size_t shard = 0; shard < 4; ++shard)
+            cluster.write_old_mark(std::string{watcher.name(shard)});
+    }
     ASSERT_TRUE(watcher.check());
     const Workload::Client one = load.start(connect());
     const Workload::Client other = load.start(connect());

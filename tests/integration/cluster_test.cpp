@@ -19,6 +19,7 @@
 #include "integration/kinds.hpp"
 #include "integration/waiting_parts.hpp"
 #include "redlock/detail/protocol/products.hpp"
+#include "redlock/shards.hpp"
 #include "support/redis_cluster.hpp"
 
 namespace redlock::test {
@@ -40,6 +41,7 @@ bool is_served_by(Redlock& locks, RedisCluster& cluster, const RedisServer& serv
 // too, with any kind of lock.
 void expect_no_second_holder(std::chrono::seconds ttl, const std::function<void(RedisCluster&)>& lose_them) {
     RedisCluster cluster;
+    cluster.write_old_mark("t");
     Redlock locks{cluster.uri("t"), quarantined_for(ttl)};
     std::map<std::string, Lock> held;
     for (const LockKind& kind : every_kind("{t}")) {
@@ -134,19 +136,43 @@ TEST(RealCluster, R42_a_waiter_is_notified_by_the_new_master) {
 
 TEST(RealCluster, R43_a_new_client_sits_out_only_the_rest_of_the_quarantine) {
     RedisCluster cluster{two_masters()};
-    const Options options = quarantined_for(2s);
-    ASSERT_TRUE(has_run_for(cluster.master_of("t"), 4s));
+    const Options options = quarantined_for(1s);
     Redlock first{cluster.uri("t"), options};
-    EXPECT_THAT(first.try_lock("{t}a", 1s).error().message(),
-                testing::ContainsRegex("the tag is new.* a backup"));
-    EXPECT_GT(first.check()->nodes[0].quarantine, 0ms);
-    EXPECT_TRUE(
-        eventually(patience, [&] { return got(Redlock{cluster.uri("t"), options}.try_lock("{t}a", 1s)); }));
+    EXPECT_THAT(first.lock("{t}a", one_attempt).error().message(), HasSubstr("it is new"));
+    EXPECT_GT(first.check()->nodes[0].quarantine, 1s) << "the margin must be part of it";
+    ASSERT_TRUE(all_vote(first));
+    EXPECT_TRUE(got(Redlock{cluster.uri("t"), options}.lock("{t}a", one_attempt)));
 
     cluster.move_slot("t");
     EXPECT_TRUE(is_served_by(first, cluster, cluster.master_of("t")));
     EXPECT_EQ(first.nodes()[0].state, NodeStatus::State::quarantined);
-    EXPECT_TRUE(all_vote(first));
+}
+
+TEST(RealCluster, R43_check_marks_its_tag_and_the_first_pause_of_shards_marks_all_of_theirs) {
+    RedisCluster cluster{{.masters = 1, .has_replicas = false}};
+    ASSERT_TRUE(Redlock(cluster.uri("checked"), patient()).check());
+    EXPECT_THAT(cluster[0].keys(), testing::ElementsAre("{checked}:redlock-epoch"));
+
+    Shards shards = Shards::over_tags(cluster.uri("t"), 4, patient());
+    EXPECT_TRUE(shards.lock("a", one_attempt).error().quarantine_remaining());
+    for (std::size_t i = 0; i < 4; ++i) {
+        const std::string key = "{" + std::string{shards.name(i)} + "}:redlock-epoch";
+        EXPECT_TRUE(eventually(patience, [&] { return cluster[0].get(key).has_value(); })) << key;
+    }
+}
+
+TEST(RealCluster, R80_with_no_setting_a_holder_keeps_locks_that_the_new_master_lacks) {
+    RedisCluster cluster;
+    cluster.write_old_mark("t");
+    Redlock holder{cluster.uri("t"), patient()};
+    auto all = hold_every_kind(holder, {.ttl = 30s, .wait = patience}, "{t}");
+    cluster.crash_master("t", /*forgets=*/true);
+    Redlock rival{cluster.uri("t"), patient()};
+    for (HeldKind& held : all) {
+        EXPECT_FALSE(got(rival.lock(held.rival, one_attempt))) << held.key;
+        EXPECT_TRUE(eventually(patience, [&] { return held.lock.extend(30s).has_value(); })) << held.key;
+        EXPECT_TRUE(cluster.master_of("t").get(held.key)) << held.key;
+    }
 }
 
 TEST(RealCluster, R43_a_crashed_masters_successor_grants_no_forgotten_lock) {
@@ -258,7 +284,7 @@ TEST(RealCluster, R58_a_stranger_at_the_masters_address_gets_no_key) {
         EXPECT_THAT(finding->remedy, HasSubstr("cluster-announce-port"));
         EXPECT_FALSE(
             got(Redlock(uri_of(clusters[0].other_master("t")), quarantined_for(1s)).try_lock("{t}b", 1s)));
-        EXPECT_THAT(stranger->keys(), testing::IsEmpty());
+        EXPECT_THAT(stranger->keys(), testing::Each("redlock-since"));
     }
 }
 
@@ -284,24 +310,22 @@ TEST(RealCluster, R59_the_preferred_endpoint_comes_first_and_the_others_follow) 
     EXPECT_EQ(reached("ip", "127.0.0.2", "127.2"), "localhost");
 }
 
-TEST(RealCluster, check_computes_the_margin_of_the_quarantine) {
-    RedisCluster cluster{{.masters = 1, .node_timeout = 15s}};
-    Redlock too_short{cluster.uri("t"), quarantined_for(23s)};
-    const Finding finding = finding_of(too_short, Code::failover).value();
-    EXPECT_EQ(finding.severity, Severity::warning);
-    EXPECT_THAT(finding.remedy, HasSubstr("plus 23.5 s"));
-
-    Redlock locks{cluster.uri("t"), quarantined_for(35s)};
-    EXPECT_EQ(finding_of(locks, Code::failover).value().severity, Severity::note);
-    EXPECT_THAT(to_string(locks.check().value()),
-                testing::AllOf(HasSubstr("a ttl of up to 11500 ms"), HasSubstr("only one shard")));
+TEST(RealCluster, the_quarantine_gets_its_margin_from_the_settings_of_the_cluster) {
+    RedisCluster cluster{{.masters = 1, .node_timeout = 20s}};
+    cluster.write_old_mark("t");
+    const auto check = [&] { return Redlock{cluster.uri("t"), patient()}.check().value(); };
+    EXPECT_EQ(check().nodes[0].whole_quarantine, 30s + 31s);
+    EXPECT_THAT(to_string(check()), HasSubstr("only one shard"));
     cluster[0].query({"CONFIG", "SET", "min-replicas-to-write", "1"});
-    cluster[0].query({"CONFIG", "SET", "min-replicas-max-lag", "25"});
-    const std::string report = to_string(locks.check().value());
+    cluster[0].query({"CONFIG", "SET", "min-replicas-max-lag", "40"});
+    const CheckReport report = check();
+    EXPECT_EQ(report.nodes[0].whole_quarantine, 30s + 45s);
     const bool is_obeyed =
         !redlock::detail::scripts_ignore_min_replicas(cluster[0].query({"INFO", "server"}).text);
-    EXPECT_THAT(report, HasSubstr(is_obeyed ? "a ttl of up to 5000 ms" : "a ttl of up to 11500 ms"));
-    EXPECT_EQ(report.find("only one shard") == std::string::npos, is_obeyed) << report;
+    EXPECT_EQ(to_string(report).find("only one shard") == std::string::npos, is_obeyed) << report;
+
+    Redlock trusting{cluster.uri("t"), without_quarantine()};
+    EXPECT_THAT(finding_of(trusting, Code::failover).value().what, HasSubstr("the quarantine is off"));
 }
 
 TEST(RealCluster, needs_the_documented_rights_on_seeds_and_master) {
@@ -312,7 +336,8 @@ TEST(RealCluster, needs_the_documented_rights_on_seeds_and_master) {
     };
     change_user(documented_rule("operate/clusters.md", "Rights"));
     const auto password = std::make_shared<std::atomic<const char*>>("secret");
-    Options options = quarantined_for(1s);
+    cluster.write_old_mark("locks");
+    Options options = patient();
     options.credentials = [password](const Endpoint&) { return Credentials{"locks", password->load()}; };
     Redlock locks{cluster.uri("locks"), options};
     ASSERT_TRUE(got(locks.lock("{locks}a", {.ttl = 1s, .wait = 30s})));
@@ -328,16 +353,16 @@ TEST(RealCluster, needs_the_documented_rights_on_seeds_and_master) {
         return seed.query({"CLIENT", "LIST"}).text.find("user=locks") != std::string::npos;
     }));
 
-    const auto refusal = [&](const std::string& login) {
-        Redlock other{cluster.uri("locks", login), quarantined_for(1s)};
-        return finding_of(other, Code::login_refused).value_or(Finding{});
+    const auto refusal = [&](const std::string& login, Code code = Code::login_refused) {
+        Redlock other{cluster.uri("locks", login), patient()};
+        return finding_of(other, code).value_or(Finding{});
     };
     EXPECT_THAT(refusal("locks:mistyped").what,
                 testing::AllOf(HasSubstr("WRONGPASS"), testing::Not(HasSubstr("mistyped"))));
     change_user({"ACL", "SETUSER", "locks", "-time"});  // Redis 7.2 has changed the error within a script
-    EXPECT_THAT(refusal("locks:changed").remedy, HasSubstr("+time"));
-    change_user({"ACL", "SETUSER", "locks", "resetkeys", "~{locks}orders/*"});
-    EXPECT_THAT(refusal("locks:changed").remedy, HasSubstr("~{<tag>}*"));
+    EXPECT_THAT(refusal("locks:changed", Code::quarantined).remedy, HasSubstr("+time"));
+    change_user({"ACL", "SETUSER", "locks", "+time", "resetkeys", "~{locks}orders/*"});
+    EXPECT_THAT(refusal("locks:changed", Code::quarantined).remedy, HasSubstr("~{locks}:redlock-epoch"));
     change_user({"ACL", "SETUSER", "locks", "-cluster", "+cluster|slots"});
     EXPECT_THAT(refusal("locks:changed").remedy, HasSubstr("+cluster|nodes"));
 }

@@ -211,7 +211,8 @@ TEST(ConnectionBackoff, R22_the_backoff_applies_to_a_node_that_answers_only_TIME
 TEST(ConnectionBackoff, R22_a_node_that_answers_TIME_and_hangs_up_is_not_tried_again_at_once) {
     FakeNode node = scripted_node([](const Request& request) -> Answer {
         if (request[0] == "TIME") return "*2\r\n$10\r\n1750000000\r\n$1\r\n0\r\n";
-        const bool is_of_lock = request[0].starts_with("EVAL") && request.size() > 2 && request[2] != "0";
+        const bool is_of_lock = request[0].starts_with("EVAL") && request.size() > 2 && request[2] != "0" &&
+                                !is_about_mark(request);
         return is_of_lock ? Answer{{}, true} : agreeable_answer(request);
     });
     Options options = patient();

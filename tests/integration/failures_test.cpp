@@ -201,7 +201,7 @@ TEST(Killed, all_unanswered_requests_to_a_node_get_the_same_error) {
 
 TEST(Restart, of_all_nodes_between_calls_costs_no_attempt) {
     Cluster cluster{5};
-    auto locks = connect_to(cluster);
+    auto locks = connect_to(cluster, without_quarantine());
     warm_up(locks);
     for (int i = 0; i < 2; ++i) {
         cluster.restart_all();
@@ -276,9 +276,9 @@ TEST(Restart, R52_a_holder_gets_its_key_back_although_a_rival_has_raised_the_cou
 }
 
 // In some other libraries a refresh silently reacquires the lock after it has expired.
-TEST(Restart, R12_the_lock_is_lost_if_a_majority_restarts_empty) {
+TEST(Restart, R12_without_a_quarantine_the_lock_is_lost_if_a_majority_restarts_empty) {
     Cluster cluster{3};
-    auto locks = connect_to(cluster);
+    auto locks = connect_to(cluster, without_quarantine());
     auto all = hold_every_kind(locks);
     ASSERT_TRUE(come_to_be_on(3, cluster, all));
     cluster[0].restart(Data::discard);
@@ -298,13 +298,14 @@ TEST(Restart, R12_the_lock_is_lost_if_a_majority_restarts_empty) {
 
 TEST(Restart, R25_a_node_that_restarted_sits_out_its_quarantine) {
     Cluster cluster{3};
+    cluster.restart_all();
     Options options = patient();
     options.restart_quarantine = 1h;
     auto locks = connect_to(cluster, options);
     for (const LockKind& kind : every_kind()) {
         SCOPED_TRACE(kind.key);
         const auto lock = locks.try_lock(kind.resources, 60s);
-        ASSERT_FALSE(lock) << "all nodes have just started, so they are in quarantine";
+        ASSERT_FALSE(lock) << "all nodes have restarted, so they are in quarantine";
         EXPECT_EQ(lock.error().code(), errc::unreachable);
         const auto votes = votes_of(lock.error().nodes());
         EXPECT_GE(std::count(votes.begin(), votes.end(), Vote::quarantined), 2)
@@ -314,7 +315,7 @@ TEST(Restart, R25_a_node_that_restarted_sits_out_its_quarantine) {
 
 // Each call returns without waiting. If it did not read either, the replies to its requests would pile up.
 TEST(Restart, R19_a_loop_of_calls_that_end_at_once_reads_the_answers) {
-    Cluster cluster{3};
+    Cluster cluster{3, {.is_new = true}};
     Options options = patient();
     options.restart_quarantine = 1h;
     auto locks = connect_to(cluster, options);
@@ -329,15 +330,11 @@ TEST(Restart, R19_a_loop_of_calls_that_end_at_once_reads_the_answers) {
     }
 }
 
-// One node that is past its startup quarantine, and an empty server for it to replicate.
+// One node, and another server for it to replicate.
 class Promotion : public ::testing::Test {
    protected:
-    void SetUp() override {
-        ASSERT_TRUE(eventually(patience, [&] { return is_old(); }));
-        warm_up(locks);
-    }
+    void SetUp() override { warm_up(locks); }
 
-    [[nodiscard]] bool is_old() { return std::stoi(node.info("server", "uptime_in_seconds")) >= 2; }
     [[nodiscard]] Redlock new_client() const {
         Options options = patient();
         options.connect_timeout = 10s;
@@ -359,7 +356,7 @@ class Promotion : public ::testing::Test {
     [[nodiscard]] static Vote vote_for(Redlock& client) {
         Vote vote = Vote::pending;
         EXPECT_TRUE(eventually(patience, [&] {
-            auto lock = client.try_lock("name", 60s);
+            auto lock = client.lock("name", one_attempt);
             vote = lock ? Vote::granted : lock.error().nodes().front().vote;
             EXPECT_TRUE(!lock || lock->unlock());
             return vote != Vote::unreachable;
@@ -391,40 +388,52 @@ TEST_F(Promotion, R25_starts_a_quarantine_on_an_idle_connection_and_after_a_reco
     node.query({"CLIENT", "KILL", "TYPE", "normal"});
     EXPECT_EQ(vote_for(locks), Vote::granted) << "a reconnect must not repeat the quarantine of a promotion";
     resync_and_promote();
-    EXPECT_EQ(locks.nodes().front().state, NodeStatus::State::quarantined);
+    EXPECT_TRUE(
+        eventually(patience, [&] { return locks.nodes().front().state == NodeStatus::State::quarantined; }));
 }
 
-TEST_F(Promotion, R25_starts_a_quarantine_in_a_new_client_until_the_node_restarts) {
-    resync_and_promote();
-    Redlock late = new_client();
-    expect_quarantine(late);
-    node.restart();  // from the master's snapshot, with its replication id
-    ASSERT_TRUE(eventually(patience, [&] { return is_old(); }));
+TEST_F(Promotion, R25_only_the_first_new_client_begins_the_quarantine) {
+    replicate(other, node);
+    other.query({"REPLICAOF", "NO", "ONE"});
+    resync_and_promote();  // the node has its own mark back
+    Redlock first = new_client();
+    expect_quarantine(first);
     Redlock later = new_client();
     EXPECT_EQ(vote_for(later), Vote::granted);
 }
 
 TEST_F(Promotion, R25_other_changes_of_the_replication_id_start_no_quarantine) {
     const auto id = [&] { return node.info("replication", "master_replid"); };
+    const auto both_get_a_grant = [&] {
+        Redlock newcomer = new_client();
+        return vote_for(newcomer) == Vote::granted && vote_for(locks) == Vote::granted;
+    };
     std::string before = id();
     replicate(other, node);
     ASSERT_NE(id(), before);
-    EXPECT_EQ(vote_for(locks), Vote::granted) << "attaching the first replica must not start a quarantine";
+    EXPECT_TRUE(both_get_a_grant()) << "attaching the first replica must not start a quarantine";
     before = id();
     other.kill();
     node.query({"CONFIG", "SET", "repl-backlog-ttl", "1"});
     ASSERT_TRUE(eventually(patience, [&] { return id() != before; }));
-    EXPECT_EQ(vote_for(locks), Vote::granted) << "freeing the backlog must not start a quarantine";
+    EXPECT_TRUE(both_get_a_grant()) << "freeing the backlog must not start a quarantine";
 }
 
-TEST_F(Promotion, R25_a_grant_counts_only_if_the_node_confirms_that_it_is_a_master) {
+TEST_F(Promotion, R25_a_node_votes_only_while_it_confirms_that_it_is_a_master) {
+    const auto comes_to = [&](Vote vote) {
+        return eventually(patience, [&] { return vote_for(locks) == vote; });
+    };
     node.query({"ACL", "SETUSER", "default", "-info"});
-    EXPECT_EQ(vote_for(locks), Vote::refused);
+    EXPECT_TRUE(comes_to(Vote::refused));
     node.query({"ACL", "SETUSER", "default", "+info"});
-    ASSERT_TRUE(eventually(patience, [&] { return vote_for(locks) == Vote::granted; }));
+    ASSERT_TRUE(comes_to(Vote::granted));
     node.query({"CONFIG", "SET", "replica-read-only", "no"});
     replicate(node, other);
-    EXPECT_EQ(vote_for(locks), Vote::refused);
+    EXPECT_TRUE(eventually(patience, [&] {
+        const Vote vote = vote_for(locks);
+        EXPECT_NE(vote, Vote::granted);
+        return vote == Vote::refused;
+    }));
 }
 
 }  // namespace

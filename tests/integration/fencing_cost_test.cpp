@@ -32,7 +32,8 @@ double sum(Cluster& nodes, const std::string& command, const std::string& field)
 
 /// Acquires many resources and releases none. Returns the number of second round trips.
 std::uint64_t acquire_many(Cluster& nodes, Options options) {
-    options.meta_prefix.clear();  // the announcement is not a cost per lock
+    options.meta_prefix.clear();       // the announcement is not a cost per lock
+    options.restart_quarantine = 0ms;  // nor is the mark's script, and one witness serves a whole write
     Watched client{nodes.uris(), options};
     // Keep the locks until the end: after detach(), a node that is not connected yet would get no request.
     std::vector<WatchedRedlock::lock_type> held;

@@ -76,6 +76,7 @@ void be_a_client() {
     Options options;
     options.node_timeout = 100ms;
     options.retry = {.base = 1ms, .cap = 20ms};
+    options.restart_quarantine = 0ms;  // the nodes are durable
     Redlock locks{variable(nodes_variable), options};
     while (board->acquired < board->wanted) {
         Acquisition one{board->sequence++, 0, 0};
@@ -230,7 +231,7 @@ TEST(FencingFaults, the_clock_is_the_floor_if_a_node_lost_its_data) {
         const std::size_t sleeps = (round + 2) % 3;
         nodes[sleeps].kill();  // never gets the first token
         {
-            Redlock locks{nodes.uris(), fencing_options()};
+            Redlock locks{nodes.uris(), trusting_options()};
             const auto lock = locks.lock("name", {.ttl = 10s, .wait = 5s});
             ASSERT_TRUE(lock) << lock.error().message();
             EXPECT_GT(lock->fencing_token(), last);
@@ -241,7 +242,7 @@ TEST(FencingFaults, the_clock_is_the_floor_if_a_node_lost_its_data) {
         nodes[sleeps].restart(Data::discard);
         {
             const std::uint64_t before = static_cast<std::uint64_t>(LeaseClock::wall_us());
-            Redlock locks{nodes.uris(), fencing_options()};
+            Redlock locks{nodes.uris(), trusting_options()};
             const auto lock = locks.lock("name", {.ttl = 10s, .wait = 5s});
             ASSERT_TRUE(lock) << lock.error().message();
             EXPECT_GT(lock->fencing_token(), last);
@@ -259,7 +260,7 @@ TEST(FencingFaults, persisted_counters_do_not_depend_on_the_clock) {
     Cluster nodes{3, options};
     std::uint64_t last = 0;
     for (std::size_t round = 0; round < 3; ++round) {
-        Watched client{nodes.uris(), fencing_options(), -2min * static_cast<std::int64_t>(round)};
+        Watched client{nodes.uris(), trusting_options(), -2min * static_cast<std::int64_t>(round)};
         {
             auto lock = client.locks.lock("name", {.ttl = 10s, .wait = 5s});
             ASSERT_TRUE(lock) << lock.error().message();

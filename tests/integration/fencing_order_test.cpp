@@ -157,7 +157,7 @@ TEST_F(FencingOrder, the_second_round_goes_only_to_nodes_that_returned_a_lower_v
 TEST_F(FencingOrder, any_next_quorum_gives_a_larger_token_in_one_round_trip) {
     for (std::size_t absent = 0; absent < 3; ++absent) {
         spread_counters();
-        Watched client{nodes.uris()};
+        Watched client{nodes.uris(), trusting_options()};
         std::int64_t first = 0;
         {
             const auto lock = client.locks.try_lock("name", 10s);
@@ -166,7 +166,7 @@ TEST_F(FencingOrder, any_next_quorum_gives_a_larger_token_in_one_round_trip) {
         }
         ASSERT_TRUE(nothing_left(nodes));
         nodes[absent].kill();
-        Watched slow{nodes.uris(), fencing_options(), -4min};
+        Watched slow{nodes.uris(), trusting_options(), -4min};
         const auto next = slow.locks.try_lock("name", 10s);
         ASSERT_TRUE(next) << next.error().message();
         EXPECT_GT(token_of(next), first) << "without node " << absent;
@@ -392,7 +392,7 @@ TEST_F(FencingOrder, a_node_that_forgot_a_fast_clients_token_must_not_vote) {
     ASSERT_FALSE(refused);
     EXPECT_EQ(refused.error().code(), errc::unreachable);
 
-    Watched careless{nodes.uris()};
+    Watched careless{nodes.uris(), trusting_options()};
     const auto lock = careless.locks.try_lock("name", 10s);
     ASSERT_TRUE(lock) << lock.error().message();
     EXPECT_LT(token_of(lock), first)
@@ -475,7 +475,7 @@ TEST_F(FencingOrder, with_fencing_off_no_counter_is_sent_or_stored) {
         EXPECT_EQ(lock->fencing_token(), 0U);
         ASSERT_TRUE(eventually(patience, [&] { return nodes.count_holding("name") == 3; }));
         EXPECT_TRUE(lock->extend(10s));
-        for (auto& node : nodes) EXPECT_THAT(node.keys(), ElementsAre("name"));
+        for (auto& node : nodes) EXPECT_THAT(node.keys(), ElementsAre("name", "redlock-since"));
         EXPECT_EQ(nodes.command_stat("set"), 3U);
         EXPECT_EQ(nodes.command_stat("exists"), 0U);
     }
@@ -483,8 +483,8 @@ TEST_F(FencingOrder, with_fencing_off_no_counter_is_sent_or_stored) {
     EXPECT_TRUE(eventually(patience, [&] {
         std::size_t keys = 0;
         for (auto& node : nodes) keys += node.keys().size();
-        return keys == 0;
-    })) << "no key may be left, not even a counter";
+        return keys == 3;
+    })) << "only the marks may be left, not even a counter";
 }
 
 }  // namespace

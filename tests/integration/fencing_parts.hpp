@@ -90,6 +90,9 @@ void teach(Cluster& nodes);
 /// Long timeouts, since these tests check numbers and not times.
 [[nodiscard]] inline Options fencing_options() { return {.node_timeout = 5s}; }
 
+/// A node votes right after a restart, so only the counters and the clock guard the tokens.
+[[nodiscard]] inline Options trusting_options() { return {.node_timeout = 5s, .restart_quarantine = 0s}; }
+
 /// Without TIME, a client cannot notice that its clock is wrong. Only the scripts then guard the tokens.
 [[nodiscard]] inline Options without_clock_check() { return {.node_timeout = 5s, .ask_nodes = false}; }
 

@@ -37,6 +37,15 @@ using namespace std::chrono_literals;
     return options;
 }
 
+// For tests that need a node to vote right after a restart or a flush.
+[[nodiscard]] inline Options without_quarantine(Options options = patient()) {
+    options.restart_quarantine = 0ms;
+    return options;
+}
+
+// Like try_lock(), but even a new Redlock does not wait out a pause.
+inline const LockOptions one_attempt{.ttl = 60s, .wait_unreachable = 0ms};
+
 [[nodiscard]] inline Redlock connect_to(const Cluster& cluster, const Options& options = patient()) {
     return Redlock{cluster.uris(), options};
 }

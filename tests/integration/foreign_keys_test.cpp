@@ -190,7 +190,8 @@ TEST_F(ForeignCounter, R30_on_one_resource_leaves_the_other_resources_unchanged)
         const auto lock = locks_.try_lock({"another", "name", "third"}, 60s);
         ASSERT_FALSE(lock) << foreign.what;
         expect_refused(lock.error());
-        EXPECT_EQ(node().keys(), (std::vector<std::string>{"redlock-lists", fence_key("name")}))
+        EXPECT_EQ(node().keys(),
+                  (std::vector<std::string>{"redlock-lists", "redlock-since", fence_key("name")}))
             << foreign.what;
     }
 }
@@ -264,7 +265,7 @@ TEST_F(ForeignCounter, R30_counts_up_to_the_last_number_below_2_to_the_53_and_no
     const auto lock = locks_.try_lock("name", 60s);
     ASSERT_FALSE(lock) << lock->fencing_token();
     EXPECT_EQ(node().get(fence_key("name")), "9007199254740991");
-    EXPECT_EQ(node().keys(), (std::vector<std::string>{"redlock-lists", fence_key("name")}));
+    EXPECT_EQ(node().keys(), (std::vector<std::string>{"redlock-lists", "redlock-since", fence_key("name")}));
 }
 
 TEST_F(ForeignCounter, R30_without_a_ttl_is_used_and_gets_no_ttl) {

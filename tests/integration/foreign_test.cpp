@@ -96,12 +96,14 @@ TEST(Names, R24_two_uris_of_one_server_have_one_vote) {
 }
 
 TEST(Names, a_database_is_selected) {
-    RedisServer server;
+    RedisServer server{{.is_new = true}};
+    server.write_old_mark("redlock-since", 5);
     Redlock locks{{server.uri() + "?db=5"}, patient()};
     const auto lock = locks.try_lock("name", 60s);
     ASSERT_TRUE(lock) << lock.error().message();
     EXPECT_TRUE(server.keys().empty()) << "database 0 must stay empty";
-    EXPECT_NE(server.info("keyspace", "db5"), "");
+    server.query({"SELECT", "5"});
+    EXPECT_TRUE(server.get("name"));
 }
 
 }  // namespace

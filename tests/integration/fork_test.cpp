@@ -18,7 +18,7 @@
 #include <thread>
 #include <vector>
 
-#include "integration/fixture.hpp"
+#include "integration/growth_parts.hpp"
 #include "integration/kinds.hpp"
 #include "redlock/async.hpp"
 #include "redlock/mutex.hpp"
@@ -123,6 +123,48 @@ TEST(Fork, the_child_gets_a_clear_error_and_the_parents_lock_and_connections_are
     EXPECT_TRUE(locks->try_lock("other", 60s));
     EXPECT_TRUE(unlock_all(all));
     EXPECT_TRUE(is_clean(cluster));
+}
+
+TEST(Fork, R79_a_holder_that_was_stopped_through_a_flush_knows_at_once_that_it_has_lost) {
+#if REDLOCK_TEST_IS_SANITIZED
+    GTEST_SKIP() << unlike_a_child;
+#endif
+    RedisServer server;
+    const Options options = quarantined_for(1s);
+    const pid_t holder = ::fork();
+    if (holder == 0) {
+        Redlock locks{server.uri(), options};
+        const auto lock = locks.lock("job", {.ttl = 5min, .wait = patience});
+        static_cast<void>(::raise(SIGSTOP));
+        ::_exit(lock && !lock->owns_lock() ? 0 : 1);
+    }
+    int status = 0;
+    ASSERT_EQ(::waitpid(holder, &status, WUNTRACED), holder);
+    server.query({"FLUSHALL"});
+    EXPECT_TRUE(got(Redlock{server.uri(), options}.lock("job", {.ttl = 5min, .wait = patience})));
+    ::kill(holder, SIGCONT);
+    ASSERT_EQ(::waitpid(holder, &status, 0), holder);
+    EXPECT_EQ(status, 0);
+}
+
+TEST(Fork, R80_only_the_parent_reclaims_its_lock) {
+#if REDLOCK_TEST_IS_SANITIZED
+    GTEST_SKIP() << unlike_a_child;
+#endif
+    RedisServer server;
+    Redlock locks{server.uri(), patient()};
+    Lock lock = locks.try_lock("job", 20s).value();
+    server.query({"FLUSHALL"});
+    const auto status = in_child([&] {
+        if (lock.extend(20s)) return 1;
+        Redlock own{server.uri(), patient()};
+        const auto second = own.lock("job", one_attempt);
+        return !second && second.error().quarantine_remaining() ? 0 : 2;
+    });
+    EXPECT_EQ(status, 0);
+    EXPECT_FALSE(has_token(server, lock));
+    EXPECT_TRUE(lock.extend(20s));
+    EXPECT_TRUE(has_token(server, lock));
 }
 
 TEST(Fork, a_suspended_coroutine_ends_silently_in_the_child) {

@@ -72,8 +72,9 @@ template <class Predicate>
 // whether the first holder still believes that it holds the lock.
 class Contender {
    public:
-    Contender(const std::vector<std::string>& uris, std::string resource, std::function<bool()> is_held)
-        : locks_{uris, holding_options()},
+    Contender(const std::vector<std::string>& uris, std::string resource, std::function<bool()> is_held,
+              std::optional<std::chrono::milliseconds> quarantine = {})
+        : locks_{uris, options_with(quarantine)},
           resource_{std::move(resource)},
           is_held_{std::move(is_held)},
           thread_{[this] { contend(); }} {}
@@ -94,6 +95,11 @@ class Contender {
     [[nodiscard]] std::uint64_t fencing_token() const { return lock_->fencing_token(); }
 
    private:
+    [[nodiscard]] static Options options_with(std::optional<std::chrono::milliseconds> quarantine) {
+        Options options = holding_options();
+        options.restart_quarantine = quarantine;
+        return options;
+    }
     void contend() {
         static_cast<void>(eventually(10min, [this] { return is_over_ || try_once(); }));
     }

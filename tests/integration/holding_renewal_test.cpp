@@ -121,7 +121,7 @@ TEST(HoldingRenewal, If_a_majority_is_killed_the_lock_is_lost_before_another_cli
     Nodes nodes{5, holding_options(), {.append_only = true}};
     auto lock = nodes.hold_everywhere(renewing);
     const auto lost = lock.lost();
-    Contender contender = another(nodes, lock);
+    Contender contender{nodes.cluster.uris(), "name", [&] { return lock.owns_lock(); }, 0s};
     ASSERT_TRUE(eventually(patience, [&] { return contender.attempts() > 0; }));
     nodes.cluster.kill_first(3);
     const auto ends = lock.expires_at();

@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-#include "integration/fixture.hpp"
+#include "integration/quarantine_parts.hpp"
 #include "support/command_log.hpp"
 #include "support/warnings.hpp"
 
@@ -16,12 +16,11 @@ namespace {
 
 struct IdleClient : testing::Test {
     IdleClient() {
-        options.restart_quarantine = 400ms;
+        options.restart_quarantine = 1s;
         options.watch_interval = 10ms;
         options.watch_idle = true;
     }
 
-    // The server's first quarantine may still last.
     static void use(Redlock& locks) {
         ASSERT_TRUE(locks.lock("first", {.ttl = 400ms, .wait = patience}).value().unlock());
     }
@@ -43,8 +42,8 @@ TEST_F(IdleClient, R79_has_served_the_quarantine_when_its_next_call_comes) {
     Redlock locks{server.uri(), options};
     use(locks);
     server.restart();
-    ASSERT_TRUE(eventually(patience, [&] { return server.command_stat("time") >= 8; }));
-    EXPECT_TRUE(got(locks.try_lock("next", 400ms)));
+    ASSERT_TRUE(eventually(patience, [&] { return age_of_mark(server) > 1500ms; }));
+    EXPECT_TRUE(got(locks.lock("next", one_attempt)));
 }
 
 TEST_F(IdleClient, logs_the_outage_and_its_end) {
@@ -59,28 +58,32 @@ TEST_F(IdleClient, logs_the_outage_and_its_end) {
         eventually(patience, [&] { return warnings.so_far("its quarantine is over").size() > before; }));
 }
 
-TEST_F(IdleClient, sends_two_requests_for_each_look) {
+TEST_F(IdleClient, sends_one_request_for_each_look_and_four_more_once_a_second) {
     Redlock locks{server.uri(), options};
     use(locks);
     const auto began = std::chrono::steady_clock::now();
     const CommandLog commands{server};
-    ASSERT_TRUE(eventually(patience, [&] { return commands.count({"TIME"}) >= 12; }));
-    const auto requests =
-        static_cast<std::int64_t>(commands.count({"TIME"}) + commands.count({"INFO", "replication"}));
-    EXPECT_LE(requests, 2 * (2 + (std::chrono::steady_clock::now() - began) / 100ms));
-    for (const char* other : {"EVAL", "EVALSHA", "GET", "PING", "CLIENT"})
-        EXPECT_EQ(commands.count({other}), 0U) << other;
+    const auto count = [&](const char* name) { return static_cast<std::int64_t>(commands.count({name})); };
+    const auto times = [&](auto interval) {
+        return 2 + (std::chrono::steady_clock::now() - began) / interval;
+    };
+    ASSERT_TRUE(eventually(patience, [&] { return count("EVAL") >= 2; }));
+    const std::int64_t times_asked = count("TIME");
+    const std::int64_t sections = count("INFO");
+    const std::int64_t scripts = count("EVAL");
+    EXPECT_LE(scripts, times(1s));
+    EXPECT_LE(sections, 3 * scripts);
+    EXPECT_LE(times_asked - scripts, times(250ms)) << "each script calls TIME too";
+    for (const char* other : {"EVALSHA", "SET", "PING", "CLIENT"}) EXPECT_EQ(count(other), 0) << other;
 }
 
 TEST_F(IdleClient, R79_sends_nothing_unless_it_is_used_with_the_option_and_a_quarantine) {
     Options without_option = options;
     without_option.watch_idle = false;
-    Options without_quarantine = options;
-    without_quarantine.restart_quarantine.reset();
     Options with_thread = options;
     with_thread.io_thread = true;
     Redlock off{server.uri(), without_option};
-    Redlock trusting{server.uri(), without_quarantine};
+    Redlock trusting{server.uri(), without_quarantine(options)};
     const Redlock unused{server.uri(), with_thread};
     use(off);
     use(trusting);

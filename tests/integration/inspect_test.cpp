@@ -150,11 +150,12 @@ TEST_F(InspectTest, A_foreign_clients_lock_and_a_lock_without_a_ttl_are_both_rep
 TEST_F(InspectTest, R25_a_resource_is_not_available_if_a_lock_would_not_be_granted) {
     Options options = holding_options();
     options.restart_quarantine = 1h;
-    Redlock locks{cluster().uris(), options};
-    const auto seen = locks.inspect("name").value();
-    EXPECT_EQ(seen.state, State::undecided) << "all nodes have just started, so they are in quarantine";
-    for (const auto& node : seen.nodes) EXPECT_EQ(node.report.vote, Vote::quarantined);
+    const Cluster new_nodes{3, {.is_new = true}};
+    Redlock locks{new_nodes.uris(), options};
     EXPECT_EQ(locks.try_lock("name", 60s).error(), errc::unreachable);
+    const auto seen = locks.inspect("name").value();
+    EXPECT_EQ(seen.state, State::undecided) << "all nodes are new, so they are in quarantine";
+    for (const auto& node : seen.nodes) EXPECT_EQ(node.report.vote, Vote::quarantined);
 
     for (auto& node : cluster()) node.query({"SET", "{name}:redlock-fence", "not ours", "PX", "60000"});
     EXPECT_EQ(inspect().state, State::undecided);

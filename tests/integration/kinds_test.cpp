@@ -74,7 +74,7 @@ void expect_refused_share(Lock& writer, Cluster& cluster) {
 
 TEST(Share, fails_and_leaves_the_writer_its_lock_if_a_majority_is_down) {
     Cluster cluster{3, {.append_only = true}};
-    auto locks = connect_to(cluster);
+    auto locks = connect_to(cluster, without_quarantine());
     auto writer = locks.try_lock("name", 60s).value();
     ASSERT_TRUE(eventually(patience, [&] { return nodes_with(cluster, writer) == 3; }));
     cluster.kill_first(2);
@@ -82,7 +82,7 @@ TEST(Share, fails_and_leaves_the_writer_its_lock_if_a_majority_is_down) {
 
     cluster.heal();
     ASSERT_TRUE(eventually(patience, [&] { return writer.extend(60s).has_value(); }));
-    auto reader = connect_to(cluster);
+    auto reader = connect_to(cluster, without_quarantine());
     EXPECT_EQ(reader.try_lock(shared("name"), 60s).error(), errc::contended);
     EXPECT_TRUE(writer.share());
     EXPECT_TRUE(got(reader.lock(shared("name"), {.ttl = 60s, .wait = patience})));
@@ -104,21 +104,20 @@ TEST(Share, R57_unread_replies_do_not_hide_that_a_majority_is_gone) {
     expect_refused_share(writer, cluster);
 }
 
-// The nodes have just started. A client with a quarantine cannot acquire there, so it adopts the lock.
+// The nodes lose only their marks.
 TEST(Share, fails_and_leaves_the_writer_its_lock_if_a_majority_is_in_quarantine) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
-    auto first = locks.try_lock("name", 60s).value();
-    ASSERT_TRUE(eventually(patience, [&] { return nodes_with(cluster, first) == 3; }));
-    Options options = patient();
-    options.restart_quarantine = 1h;
-    auto wary = connect_to(cluster, options);
-    auto writer = wary.adopt(first.detach(), 60s).value();
+    auto writer = locks.try_lock("name", 60s).value();
+    ASSERT_TRUE(eventually(patience, [&] { return nodes_with(cluster, writer) == 3; }));
+    for (RedisServer& node : cluster) node.query({"DEL", "redlock-since"});
+    ASSERT_FALSE(got(locks.try_lock("other", 60s)));
     ASSERT_NO_FATAL_FAILURE(expect_refused_share(writer, cluster));
 
     EXPECT_TRUE(writer.extend(60s));
     EXPECT_EQ(nodes_with(cluster, writer), 3U);
-    EXPECT_EQ(locks.try_lock(shared("name"), 60s).error(), errc::contended);
+    EXPECT_EQ(connect_to(cluster, without_quarantine()).try_lock(shared("name"), 60s).error(),
+              errc::contended);
     EXPECT_TRUE(writer.unlock());
 }
 

@@ -144,6 +144,7 @@ TEST_F(Lists, R44_other_spellings_and_restarts_raise_no_alarm) {
 TEST_F(Lists, R44_another_prefix_keeps_applications_apart_and_foreign_data_stays) {
     Options options = patient();
     options.meta_prefix = "billing-";
+    for (RedisServer& server : servers) server.write_old_mark("billing-since");
     servers[0].query({"SET", "billing-lists", "not ours"});
     Redlock billing = connect({0, 1, 2}, "billing", options);
     ASSERT_TRUE(all_vote(billing) && got(billing.try_lock("a", 60s)));
@@ -154,10 +155,11 @@ TEST_F(Lists, R44_another_prefix_keeps_applications_apart_and_foreign_data_stays
 
     options.meta_prefix.clear();
     options.fencing = false;
-    options.restart_quarantine = 1ms;
     Redlock silent = connect({5}, "silent", options);
     ASSERT_TRUE(all_vote(silent) && got(silent.try_lock("a", 60s)));
-    EXPECT_TRUE(eventually(patience, [&] { return servers[5].keys().empty(); }));
+    EXPECT_TRUE(eventually(patience, [&] {
+        return servers[5].keys() == std::vector<std::string>{"billing-since", "redlock-since"};
+    }));
 }
 
 TEST_F(Lists, R44_check_reports_a_key_of_another_type_in_place_of_the_lists) {
@@ -168,11 +170,11 @@ TEST_F(Lists, R44_check_reports_a_key_of_another_type_in_place_of_the_lists) {
 
 TEST_F(Lists, R44_a_user_without_the_right_locks_as_before_and_is_refused_once) {
     if (!knows_channel_rights()) GTEST_SKIP() << "this server has no channel permissions";
-    servers[0].query({"ACL", "SETUSER", "old", "on", ">secret", "~a*", "~{a*", "&*", "+@all"});
-    Redlock locks{{servers[0].tcp_uri("old:secret")}, quarantined_for(1s)};
+    servers[0].query(
+        {"ACL", "SETUSER", "old", "on", ">secret", "~a*", "~{a*", "~redlock-since", "&*", "+@all"});
+    Redlock locks{{servers[0].tcp_uri("old:secret")}, patient()};
     for (auto ttl = 1min; ttl < 20min; ++ttl) ASSERT_TRUE(got(locks.try_lock("a", ttl)));
-    EXPECT_THAT(servers[0].info("errorstats", "errorstat_NOPERM"), "count=2")
-        << "the mark, and one announcement";
+    EXPECT_THAT(servers[0].info("errorstats", "errorstat_NOPERM"), "count=1") << "one announcement";
     const CheckReport report = locks.check("a").value();
     EXPECT_TRUE(report.is_fit()) << report;
     EXPECT_THAT(to_string(report), HasSubstr("~redlock-lists"));

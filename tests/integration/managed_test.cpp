@@ -34,7 +34,7 @@ void expect_locks_to_work(const std::string& uri, const Options& options, const 
 }
 
 std::string why_no_lock(const std::string& uri, const Options& options) {
-    const auto lock = Redlock{uri, options}.try_lock("{t}new", 60s);
+    const auto lock = Redlock{uri, options}.lock("{t}new", one_attempt);
     return lock ? "it was granted" : lock.error().message();
 }
 
@@ -49,18 +49,18 @@ TEST(Managed, a_proxy_that_hides_its_cluster_and_its_memory_is_a_plain_node) {
         {.unknown_commands = {"CLUSTER", "CONFIG", "SELECT"},
          .not_in_scripts = {"info"},
          .hidden_fields = {"master_replid", "second_repl_offset", "maxmemory", "maxmemory_policy"}}};
-    expect_locks_to_work(service.uri(), quarantined_for(1ms));
-    expect_locks_to_work(service.uri(), quarantined_for(1ms), shared("{t}a"));
-    EXPECT_THAT(report_on(service.uri(), quarantined_for(1ms)), HasSubstr("warning eviction_unknown"));
-    EXPECT_THAT(why_no_lock(service.cluster_uri(), quarantined_for(1ms)), HasSubstr("use redis://"));
-    EXPECT_THAT(report_on(service.cluster_uri(), quarantined_for(1ms)),
-                HasSubstr("set: redis:// or rediss://"));
+    expect_locks_to_work(service.uri(), patient());
+    expect_locks_to_work(service.uri(), patient(), shared("{t}a"));
+    EXPECT_THAT(report_on(service.uri(), without_quarantine()), HasSubstr("warning eviction_unknown"));
+    EXPECT_THAT(report_on(service.uri(), patient()), testing::Not(HasSubstr("warning ")));
+    EXPECT_THAT(why_no_lock(service.cluster_uri(), patient()), HasSubstr("use redis://"));
+    EXPECT_THAT(report_on(service.cluster_uri(), patient()), HasSubstr("set: redis:// or rediss://"));
 }
 
 TEST(Managed, a_server_that_evicts_is_reported_without_its_maxmemory) {
     RedisServer server{{.arguments = {"--maxmemory", "100mb", "--maxmemory-policy", "volatile-lru"}}};
     const ManagedService service{server, {.hidden_fields = {"maxmemory", "maxmemory_human"}}};
-    EXPECT_THAT(report_on(service.uri(), patient()), HasSubstr("error evicts"));
+    EXPECT_THAT(report_on(service.uri(), without_quarantine()), HasSubstr("error evicts"));
 }
 
 TEST(Managed, a_cluster_works_without_INFO_in_scripts_CLIENT_CONFIG_and_scripts_without_keys) {
@@ -69,28 +69,30 @@ TEST(Managed, a_cluster_works_without_INFO_in_scripts_CLIENT_CONFIG_and_scripts_
                                  {.unknown_commands = {"CLIENT", "CONFIG"},
                                   .not_in_scripts = {"info", "publish"},
                                   .scripts_need_keys = true}};
+    cluster.write_old_mark("t");
     for (const Resources& what : {Resources{"{t}a"}, Resources{shared("{t}a")}, one_of("{t}a", 2)})
-        expect_locks_to_work(service.cluster_uri(), quarantined_for(1ms), what);
-    EXPECT_THAT(report_on(service.cluster_uri(), quarantined_for(1ms)),
-                AllOf(HasSubstr("plus 23.5 s"), testing::Not(HasSubstr("error "))));
+        expect_locks_to_work(service.cluster_uri(), patient(), what);
+    EXPECT_THAT(
+        report_on(service.cluster_uri(), patient()),
+        AllOf(HasSubstr("quarantine 53.5 s"), HasSubstr("assumes 15 s"), testing::Not(HasSubstr("error "))));
 }
 
-TEST(Managed, a_cluster_that_hides_its_failovers_says_that_no_quarantine_can_work) {
+TEST(Managed, a_cluster_that_hides_its_run_ID_or_its_history_votes_by_the_mark) {
     RedisCluster cluster{{.masters = 1, .has_replicas = false}};
     for (const std::string field : {"master_replid", "run_id"}) {
         const ManagedService service{cluster[0], {.hidden_fields = {field}}};
-        EXPECT_THAT(why_no_lock(service.cluster_uri(), quarantined_for(1ms)),
-                    AllOf(HasSubstr("no " + field), HasSubstr("restart_quarantine")));
-        EXPECT_THAT(report_on(service.cluster_uri(), quarantined_for(1ms)),
-                    HasSubstr("docs/operate/managed.md"));
-        expect_locks_to_work(service.cluster_uri(), quarantined_for(0s));
+        cluster.write_old_mark("t");
+        expect_locks_to_work(service.cluster_uri(), patient());
+        cluster[0].query({"FLUSHALL"});
+        EXPECT_THAT(why_no_lock(service.cluster_uri(), patient()), HasSubstr("its quarantine lasts"))
+            << field;
     }
 }
 
 TEST(Managed, a_service_without_TIME_in_scripts_says_what_works) {
     RedisCluster cluster{{.masters = 1, .has_replicas = false}};
     const ManagedService service{cluster[0], {.not_in_scripts = {"time"}}};
-    for (const std::chrono::milliseconds quarantine : {0ms, 1ms}) {
+    for (const std::chrono::milliseconds quarantine : {0s, 30s}) {
         EXPECT_THAT(why_no_lock(service.cluster_uri(), quarantined_for(quarantine)),
                     HasSubstr("fencing = false"));
         EXPECT_THAT(report_on(service.cluster_uri(), quarantined_for(quarantine)),

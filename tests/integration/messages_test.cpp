@@ -81,7 +81,7 @@ struct OneNodeMessages : testing::Test {
     // Makes each kind of call until a lock fails with these words. Returns the findings of that state.
     std::string suffer(Redlock& locks, std::string_view words) {
         EXPECT_TRUE(eventually(patience, [&] {
-            const auto lock = locks.try_lock("orders/1", 10s);
+            const auto lock = locks.lock("orders/1", {.ttl = 10s, .wait_unreachable = 0ms});
             return !lock && lock.error().message().find(words) != std::string::npos;
         })) << words;
         static_cast<void>(got(locks.lock("orders/1", {.wait = 20ms})));
@@ -103,12 +103,16 @@ TEST_F(OneNodeMessages, about_lost_locks) {
     Redlock locks{server.tcp_uri(), options};
     Lock revoked = renewed(locks);
     Lock deleted = locks.lock("deleted", {.wait = patience}).value();
-    server.query({"FLUSHDB"});
+    server.query({"DEL", "renewed", "deleted"});
     EXPECT_TRUE(said->gets("lost 'renewed'"));
     said->add(revoked.extend(1s).error().message());
     said->add(deleted.unlock().error().message());
     const Lock expired = locks.lock("expired", {.ttl = 100ms, .wait = patience}).value();
     EXPECT_TRUE(said->gets("lost 'expired'"));
+    Lock forgotten = locks.lock("forgotten", {.wait = patience}).value();
+    server.query({"FLUSHDB"});
+    EXPECT_TRUE(forgotten.extend(10s));
+    EXPECT_TRUE(said->gets("reclaimed 'forgotten'"));
 }
 
 TEST_F(OneNodeMessages, about_a_hang_a_crash_and_a_quarantine) {

@@ -46,7 +46,7 @@ TEST(Refusal, R26_acl_users_and_their_rights) {
     Cluster good{2};
     if (good[0].major_version() < 6) GTEST_SKIP() << "Redis 5 has no users";
     RedisServer guarded{{.users = {"alice on >secret ~* +@all", "bob on >secret ~other:* +@all",
-                                   "carol on >secret ~* +@all -info -client"}}};
+                                   "carol on >secret ~* +@all -client"}}};
     EXPECT_EQ(report_of(good, with_login(guarded, "alice:secret")).vote, Vote::granted);
     EXPECT_EQ(report_of(good, with_login(guarded, "alice:wrong")).vote, Vote::refused);
     const NodeReport bob = report_of(good, with_login(guarded, "bob:secret"));
@@ -211,7 +211,7 @@ TEST(Misbehaviour, R21_a_connection_that_closes_raises_no_SIGPIPE) {
                 return agreeable_answer(request);
             },
             family);
-        Options options = brisk();
+        Options options = without_quarantine(brisk());  // the grant must count without a witness
         options.fencing = false;
         Redlock locks{{node.uri()}, options};
         for (int i = 0; i < 20; ++i) {

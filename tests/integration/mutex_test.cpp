@@ -164,19 +164,21 @@ TEST_F(MutexTest, A_thread_of_the_same_process_waits_no_longer_than_its_timeout)
 }
 
 TEST_F(MutexTest, Throws_when_the_nodes_are_dead_and_works_when_they_are_back) {
+    Redlock trusting{cluster.uris(), {.node_timeout = 5s, .restart_quarantine = 0s, .reconnect_max = 20ms}};
+    Mutex guarded{trusting, "name", {.ttl = 30s}};
     cluster.kill_first(2);
     try {
-        mutex.lock();
+        guarded.lock();
         FAIL() << "lock() succeeded, but should have thrown";
     } catch (const Error& error) {
         EXPECT_EQ(error.code(), errc::unreachable);
         EXPECT_EQ(error.nodes().size(), 3U);
     }
-    EXPECT_FALSE(mutex.try_lock());
-    EXPECT_FALSE(mutex.try_lock_for(50ms));
+    EXPECT_FALSE(guarded.try_lock());
+    EXPECT_FALSE(guarded.try_lock_for(50ms));
     cluster.heal();
-    EXPECT_TRUE(mutex.try_lock_for(20s));
-    mutex.unlock();
+    EXPECT_TRUE(guarded.try_lock_for(20s));
+    guarded.unlock();
 }
 
 TEST_F(MutexTest, Lock_gives_up_after_the_wait_given_to_the_constructor) {

@@ -59,12 +59,13 @@ class NativeReleases : public ::testing::Test {
     }
 
     // Creates the minimal user of docs/operate/access.md with more rights, and connects as that user.
-    [[nodiscard]] Redlock connect_with(std::vector<std::string> rights) {
+    [[nodiscard]] Redlock connect_with(std::vector<std::string> rights,
+                                       const Options& options = without_notices()) {
         const auto rule = documented_rule("operate/access.md", "The minimal user");
         rights.insert(rights.begin(), rule.begin(), rule.end());
         if (!knows_channel_rights()) std::erase(rights, "resetchannels");
         EXPECT_EQ(node_.query(rights).text, "OK");
-        return Redlock{{"unix://locks:secret@" + node_.socket_path()}, without_notices()};
+        return Redlock{{"unix://locks:secret@" + node_.socket_path()}, options};
     }
 
     // Waits for the new connection. An attempt on the old one would be repeated, and add a release (R9).
@@ -175,15 +176,15 @@ TEST_F(NativeReleases, R41_get_the_same_replies_from_the_model) {
     }
 }
 
-TEST_F(NativeReleases, R41_are_not_tried_by_the_minimal_user_who_cannot_read_the_version) {
-    Redlock locks = connect_with({});
+TEST_F(NativeReleases, R41_are_not_tried_by_a_user_who_cannot_read_the_version) {
+    Redlock locks = connect_with({"-info"}, without_quarantine(without_notices()));
     lock_and_release(locks, 5);
     EXPECT_EQ(refusals(), 0U);
     EXPECT_EQ(node_.command_stat("del"), 5U);
 }
 
 TEST_F(NativeReleases, R41_are_tried_once_by_a_user_without_the_right) {
-    Redlock locks = connect_with({"+info"});
+    Redlock locks = connect_with({});
     for (int i = 0; i < 3; ++i) {
         lock_and_release(locks, 5);
         EXPECT_EQ(node_.get("orders/1"), std::nullopt);
@@ -195,7 +196,7 @@ TEST_F(NativeReleases, R41_are_tried_once_by_a_user_without_the_right) {
 
 TEST_F(NativeReleases, R41_fall_back_to_the_script_if_the_right_is_withdrawn) {
     const std::string right = command_.empty() ? "echo" : command_;  // an old server rejects the unknown name
-    Redlock locks = connect_with({"+info", "+" + right});
+    Redlock locks = connect_with({"+" + right});
     lock_and_release(locks, 3);
     EXPECT_EQ(native_calls(), if_new(3));
 
@@ -208,7 +209,7 @@ TEST_F(NativeReleases, R41_fall_back_to_the_script_if_the_right_is_withdrawn) {
 }
 
 TEST_F(NativeReleases, R41_get_a_new_trial_after_a_restart) {
-    Redlock locks = connect_to(cluster_, without_notices());
+    Redlock locks = connect_to(cluster_, without_quarantine(without_notices()));
     lock_and_release(locks, 3);
     restart_for(locks);
     lock_and_release(locks, 5);
@@ -218,7 +219,7 @@ TEST_F(NativeReleases, R41_get_a_new_trial_after_a_restart) {
 
 TEST_F(NativeReleases, R41_get_a_new_trial_after_a_restart_even_if_the_last_one_failed) {
     if (!command_.empty()) node_.query({"ACL", "SETUSER", "default", "-" + command_});
-    Redlock locks = connect_to(cluster_, without_notices());
+    Redlock locks = connect_to(cluster_, without_quarantine(without_notices()));
     lock_and_release(locks, 3);
     EXPECT_EQ(refusals(), if_new(1));
     restart_for(locks);  // forgets the ACL

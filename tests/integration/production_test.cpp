@@ -212,11 +212,8 @@ TEST_F(Production, refuses_a_host_without_a_db_if_the_environment_names_another_
     }
 }
 
-TEST_F(Production, says_what_failovers_and_tls_need) {
-    EXPECT_THAT(refusal_of({{"REDLOCK_NODES", "redis+sentinel://s/main"}}),
-                ::testing::HasSubstr("REDLOCK_QUARANTINE must be set"));
-    EXPECT_EQ(refusal_of({{"REDLOCK_NODES", "redis+sentinel://s/main"}, {"REDLOCK_QUARANTINE", "0"}}),
-              "accepted");
+TEST_F(Production, failovers_need_no_setting_and_tls_needs_its_header) {
+    EXPECT_EQ(refusal_of({{"REDLOCK_NODES", "redis+sentinel://s/main"}}), "accepted");
     EXPECT_THAT(refusal_of({{"REDLOCK_NODES", "rediss://a"}}),
                 ::testing::HasSubstr("include <redlock/tls.hpp>"));
 }

@@ -227,7 +227,8 @@ TEST_F(Readers, R46_a_share_that_is_not_confirmed_loses_the_lock) {
 }
 
 TEST_F(Readers, R11_a_share_loses_the_lock_if_one_node_is_down_and_the_others_have_lost_the_key) {
-    auto writer = a.try_lock("name", 1h).value();
+    Redlock locks = connect_to(cluster, without_quarantine(joining()));
+    auto writer = locks.try_lock("name", 1h).value();
     ASSERT_TRUE(lasts("name", 1s, 1h));
     const std::stop_token lost = writer.lost();
     on_all({"FLUSHALL"});

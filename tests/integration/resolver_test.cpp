@@ -4,6 +4,7 @@
 // - "slow.redlock.test" and its subdomains are answered when the test says so.
 // - "2-1.redlock.test" is 127.0.0.2 and then 127.0.0.1; "3-2-1" works the same way.
 // - "unsure.redlock.test" sometimes fails to resolve.
+// - "moving.redlock.test" is the loopback address that the test has chosen.
 #include <dlfcn.h>
 #include <netdb.h>
 #include <pthread.h>
@@ -11,6 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <condition_variable>
 #include <deque>
 #include <map>
@@ -19,7 +21,8 @@
 #include <vector>
 
 #include "integration/connection_parts.hpp"
-#include "integration/fixture.hpp"
+#include "integration/growth_parts.hpp"
+#include "integration/kinds.hpp"
 #include "integration/sentinel_parts.hpp"
 #include "support/sanitizers.hpp"
 
@@ -28,6 +31,10 @@ namespace {
 
 constexpr std::string_view slow_names = "slow.redlock.test";
 constexpr const char* unsure_name = "unsure.redlock.test";  // 127.0.0.1, while it can be resolved
+constexpr const char* moving_name = "moving.redlock.test";
+
+std::atomic<int> moving_host{1};  // the last number of its address; 0: the lookup fails
+std::atomic<int> moving_lookups{0};
 
 // Intercepts the lookups between the library and the system's resolver.
 struct SlowResolver {
@@ -83,6 +90,12 @@ extern "C" int getaddrinfo(const char* host, const char* service, const addrinfo
     if (name == redlock::test::unsure_name) {
         if (!redlock::test::slow_resolver().knows()) return EAI_AGAIN;
         return real("127.0.0.1", service, hints, list);
+    }
+    if (name == redlock::test::moving_name) {
+        const int number = redlock::test::moving_host;
+        ++redlock::test::moving_lookups;
+        return number == 0 ? EAI_AGAIN
+                           : real(("127.0.0." + std::to_string(number)).c_str(), service, hints, list);
     }
     if (!name.ends_with(".redlock.test")) return real(host, service, hints, list);
     // freeaddrinfo() frees one entry after the other.
@@ -267,6 +280,80 @@ TEST(Resolver, The_last_known_address_is_used_while_a_name_does_not_resolve) {
     EXPECT_EQ(newcomer.try_lock("other", 60s).error(), errc::unreachable)
         << "a new client has no earlier address to fall back on";
     slow_resolver().be_sure(true);
+}
+
+// ---- names that move ---------------------------------------------------------------------------------
+
+// The name leads to `first`, which also listens on 127.0.0.3. `second` has 127.0.0.2 and the same port.
+class MovingName : public testing::Test {
+   public:
+    MovingName() {
+        moving_host = 1;
+        options.watch_interval = 20ms;
+        options.observer = recorder;
+    }
+
+    [[nodiscard]] Redlock connect() const {
+        return Redlock{"redis://" + std::string{moving_name} + ":" + port, options};
+    }
+
+    RedisServer first{{.tcp = true, .arguments = {"--bind", "127.0.0.1", "127.0.0.3"}}};
+    const std::string port = std::to_string(first.port());
+    RedisServer second{{.arguments = {"--bind", "127.0.0.2", "--port", port}, .is_new = true}};
+    std::shared_ptr<Recorder> recorder = std::make_shared<Recorder>();
+    Options options = quarantined_for(5s);  // the name is looked up each second
+    const LockOptions renewed{.ttl = 60s, .wait = patience, .renew = true};
+};
+
+TEST_F(MovingName, R82_a_holder_follows_it_to_a_new_server_while_the_old_one_runs_on) {
+    Redlock holder = connect();
+    const auto all = hold_every_kind(holder, renewed);
+    moving_host = 2;
+    Redlock rival = connect();
+    for (const HeldKind& held : all) {
+        EXPECT_TRUE(eventually(patience, [&] {
+            EXPECT_FALSE(got(rival.lock(held.rival, one_attempt)));
+            return has_token(second, held.lock);
+        })) << held.key;
+        EXPECT_TRUE(held.lock.owns_lock()) << held.key;
+    }
+}
+
+TEST_F(MovingName, R82_an_idle_client_does_not_lock_on_the_old_server) {
+    options.restart_quarantine = 1s;
+    options.watch_idle = false;
+    Redlock locks = connect();
+    warm_up(locks);
+    moving_host = 2;
+    // A lookup may come too late on a busy machine. The next one follows another idle time.
+    EXPECT_TRUE(eventually(patience, [&] {
+        locks.run_for(250ms);
+        return !got(locks.lock("name", one_attempt));
+    }));
+    EXPECT_TRUE(eventually(patience, [&] { return second.get("redlock-since").has_value(); }));
+}
+
+TEST_F(MovingName, R82_another_address_of_the_same_server_or_a_failed_lookup_costs_nothing) {
+    options.restart_quarantine = 2s;
+    Redlock locks = connect();
+    const Lock lock = locks.lock("held", renewed).value();
+    for (const int host : {3, 0, 1}) {
+        moving_host = host;
+        const int before = moving_lookups;
+        ASSERT_TRUE(eventually(patience, [&] {
+            EXPECT_TRUE(got(locks.try_lock("name", 1s))) << host;
+            return moving_lookups >= before + 2;
+        }));
+    }
+    EXPECT_TRUE(lock.owns_lock());
+    EXPECT_EQ(recorder->count("down") + recorder->count("quarantined"), 0U);
+}
+
+TEST_F(MovingName, R82_check_tells_two_servers_behind_a_name_from_two_addresses_of_one) {
+    Redlock two{"redis://1-2.redlock.test:" + port, patient()};
+    EXPECT_TRUE(finding_of(two, Finding::Code::several_servers));
+    Redlock one{"redis://1-3.redlock.test:" + port, patient()};
+    EXPECT_FALSE(finding_of(one, Finding::Code::several_servers));
 }
 
 // ---- several addresses -------------------------------------------------------------------------------

@@ -58,7 +58,8 @@ class RefusedOnce : public ::testing::TestWithParam<Denied> {
 };
 
 TEST_P(RefusedOnce, R29_in_a_hundred_locks_with_reconnects) {
-    Redlock locks{{uri()}, soon_again()};
+    const bool lacks_info = GetParam().rights.contains("-info");
+    Redlock locks{{uri()}, lacks_info ? without_quarantine(soon_again()) : soon_again()};
     for (int i = 0; i < 100; ++i) {
         if (i % 10 == 0) node().query({"CLIENT", "KILL", "USER", "locks"});
         auto lock = locks.lock("name", {.ttl = 60s, .wait = 20s});
@@ -84,11 +85,10 @@ TEST(RefusedToOneUser, R29_is_tried_again_for_another_user) {
     if (node.major_version() < 6) GTEST_SKIP() << "Redis 5 has no users";
     std::atomic<bool> is_rich{false};
     Options options = soon_again();
-    options.restart_quarantine = 1ms;
     options.credentials = [&](const Endpoint&) { return Credentials{is_rich ? "rich" : "poor", "secret"}; };
     Redlock locks{{node.uri()}, options};
     EXPECT_FALSE(got(locks.lock("name", {.ttl = 60s, .wait = 100ms})))
-        << "without INFO the node's uptime is unknown, so it must not vote";
+        << "without INFO a restart would go unnoticed, so it must not vote";
     is_rich = true;
     node.query({"CLIENT", "KILL", "USER", "poor"});
     EXPECT_TRUE(got(locks.lock("name", {.ttl = 60s, .wait = 20s})));
@@ -99,7 +99,6 @@ TEST(RefusedToOneUser, R25_a_node_votes_again_once_INFO_is_allowed) {
     RedisServer node{{.users = {"locks on >secret ~* &* +@all -info"}}};
     if (node.major_version() < 6) GTEST_SKIP() << "Redis 5 has no users";
     Options options = soon_again();
-    options.restart_quarantine = 1ms;
     Redlock locks{{"unix://locks:secret@" + node.socket_path()}, options};
     const auto refused = locks.lock("name", {.ttl = 60s, .wait = 100ms});
     ASSERT_FALSE(refused);

@@ -40,14 +40,12 @@ class LimitedUser {
 
     // Makes the library send every kind of request, until the node refuses one.
     void do_everything() {
+        node().write_old_mark("redlock-since", 1);
         static_cast<void>(connect(soon_again(), "?db=1").try_lock("orders/1", 60s));
         Options plain = soon_again();
         plain.fencing = false;
         hold(plain);
         hold(soon_again());
-        Options marking = soon_again();
-        marking.restart_quarantine = 1s;
-        static_cast<void>(connect(marking).nodes());
         if (refused().empty()) wait_and_be_notified();
         if (refused().empty()) reconnect();
     }

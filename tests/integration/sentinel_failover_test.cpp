@@ -5,14 +5,15 @@
 #include <thread>
 #include <vector>
 
-#include "integration/fixture.hpp"
+#include "integration/growth_parts.hpp"
+#include "integration/kinds.hpp"
 #include "support/sentinel_setup.hpp"
 
 namespace redlock::test {
 namespace {
 
-// This is longer than every ttl here, and longer than a client may take to leave a replaced master.
-constexpr auto quarantine = 5s;
+constexpr auto quarantine = 1s;
+constexpr auto sentinel_margin = 5s;
 
 [[nodiscard]] Options with_quarantine(std::chrono::milliseconds time = quarantine) {
     Options options = brisk();
@@ -28,7 +29,7 @@ constexpr auto quarantine = 5s;
 }
 
 [[nodiscard]] Vote vote_of(Redlock& locks, std::size_t node, std::string* detail = nullptr) {
-    auto lock = locks.try_lock("vote", 1s);
+    auto lock = locks.lock("vote", {.ttl = 1s, .wait_unreachable = 0ms});
     auto nodes = lock ? lock->nodes() : lock.error().nodes();
     // A quorum decides; the vote of this node may come later.
     if (lock && nodes[node].vote == Vote::pending) {
@@ -99,7 +100,7 @@ TEST(SentinelFailover, R25_the_new_master_votes_after_the_quarantine_and_exclusi
     ASSERT_TRUE(comes_to_vote(witness, 2, Vote::quarantined));
     const auto began = std::chrono::steady_clock::now();
     ASSERT_TRUE(comes_to_vote(witness, 2, Vote::granted));
-    EXPECT_GE(std::chrono::steady_clock::now() - began, quarantine / 2);
+    EXPECT_GE(std::chrono::steady_clock::now() - began, (quarantine + sentinel_margin) / 2);
     EXPECT_TRUE(load.goes_on());
 
     // The old master comes back unaware of the failover, and is made a replica.
@@ -145,19 +146,38 @@ TEST(SentinelFailover, R25_two_unobserved_failovers_also_start_a_quarantine) {
     EXPECT_TRUE(comes_to_vote(sleeper, 0, Vote::granted));
 }
 
-TEST(SentinelFailover, R25_a_new_client_waits_out_the_rest_of_the_quarantine_as_the_sentinel_reports_it) {
+TEST(SentinelFailover,
+     R25_the_first_client_begins_the_quarantine_with_its_margin_and_no_later_one_repeats_it) {
     SentinelSetup setup;
     setup.fail_over();
-    Redlock newcomer{setup.uri(), with_quarantine(1h)};
-    EXPECT_EQ(vote_of(newcomer, 0), Vote::quarantined)
-        << "the quarantine must run from the promotion, not from the server's start";
-    ASSERT_TRUE(
-        eventually(60s, [&] { return std::stoul(setup.sentinel(0).field("role-reported-time")) > 5'000; }));
-    for (std::size_t i = 1; i < setup.sentinel_count(); ++i) setup.sentinel(i).kill();
-    Redlock later{setup.uri(), with_quarantine(3s)};
-    EXPECT_EQ(vote_of(later, 0), Vote::granted);
-    Redlock earlier{setup.uri(), with_quarantine(1h)};
-    EXPECT_EQ(vote_of(earlier, 0), Vote::quarantined);
+    Redlock first{setup.uri(), quarantined_for(quarantine)};
+    const Failure failure = first.lock("name", one_attempt).error();
+    EXPECT_GT(failure.quarantine_remaining(), 2 * quarantine) << failure.message();
+    EXPECT_EQ(first.check()->nodes[0].whole_quarantine, quarantine + sentinel_margin);
+    ASSERT_TRUE(comes_to_vote(first, 0, Vote::granted));
+    EXPECT_TRUE(got(Redlock{setup.uri(), quarantined_for(quarantine)}.lock("name", one_attempt)));
+}
+
+TEST(SentinelFailover, R80_with_no_setting_a_holder_keeps_locks_that_the_new_master_lacks) {
+    SentinelSetup setup;
+    Redlock holder{setup.uri(), patient()};
+    const auto all = hold_every_kind(holder, {.ttl = 30s, .wait = patience, .renew = true});
+    for (const HeldKind& held : all)
+        ASSERT_TRUE(eventually(patience, [&] { return has_token(setup.other(), held.lock); }));
+    setup.other().query({"CONFIG", "SET", "replica-read-only", "no"});
+    for (const HeldKind& held : all)  // as if the replica had lagged
+        setup.other().query({"DEL", held.key, "{" + held.key + "}:redlock-readers"});
+    setup.master().kill();
+    setup.wait_for_failover();
+
+    Redlock rival{setup.uri(), patient()};
+    for (const HeldKind& held : all) {
+        EXPECT_TRUE(eventually(patience, [&] {
+            EXPECT_FALSE(got(rival.lock(held.rival, one_attempt)));
+            return has_token(setup.master(), held.lock);
+        })) << held.key;
+        EXPECT_TRUE(held.lock.owns_lock()) << held.key;
+    }
 }
 
 TEST(SentinelFailover, the_master_keeps_voting_while_all_sentinels_are_down_and_a_new_client_reports_it) {
@@ -185,7 +205,7 @@ TEST(SentinelFailover, R64_an_idle_holder_restores_its_key_after_a_restart_and_a
     Cluster plain{2};
     std::vector<std::string> uris = plain.uris();
     uris.push_back(setup.uri());
-    Redlock locks{uris, with_quarantine()};
+    Redlock locks{uris, brisk()};
     const Lock lock = locks.lock("name", {.ttl = 10min, .wait = patience, .renew = true}).value();
     const auto comes_to = [&](RedisServer& server) {
         return eventually(30s, [&] { return server.get("name") == lock.token().str(); });

@@ -212,6 +212,8 @@ TEST_F(ServerState, BUSY_is_a_refusal_and_the_node_recovers) {
 }
 
 TEST_F(ServerState, READONLY_after_a_failover_is_rechecked_until_the_node_is_a_master) {
+    locks = connect_to(cluster, without_quarantine());
+    warm_up(locks);
     RedisServer other{{.tcp = true}};
     ASSERT_EQ(node().query({"REPLICAOF", "127.0.0.1", std::to_string(other.port())}).text, "OK");
     for (const LockKind& kind : every_kind()) {
@@ -240,7 +242,7 @@ TEST(ServerStart, LOADING_is_a_refusal_and_the_node_recovers) {
     ASSERT_EQ(slow->query({"SAVE"}).text, "OK");
     slow->kill();
     slow->begin_restart(Data::keep);
-    Redlock locks{{good[0].uri(), good[1].uri(), slow->uri()}, patient()};
+    Redlock locks{{good[0].uri(), good[1].uri(), slow->uri()}, without_quarantine()};
     std::string detail;
     EXPECT_TRUE(eventually(patience, [&] {
         const auto lock = locks.try_lock("name", 60s);

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <cstring>
 #include <exception>
 #include <fstream>
 #include <map>
@@ -15,6 +16,7 @@
 
 #include "integration/fixture.hpp"
 #include "redlock/production.hpp"
+#include "support/fake_node.hpp"
 #include "support/sentinel_setup.hpp"
 #include "support/standard_error.hpp"
 #include "support/variables.hpp"
@@ -174,7 +176,6 @@ TEST_F(GivenSettings, name_a_bad_setting_and_never_a_secret) {
         {"nodes, line 1", {{"nodes", "redis://:hunter2@a:port"}}},
         {"owner must be", {{"owner", "hunter2 x"}}},
         {"quarantine is not a time", {{"quarantine", "hunter2"}}},
-        {"quarantine must be set", {{"nodes", "redis+sentinel://s/m"}, {"environment", "no"}}},
         {"fence_suffix must be", {{"fence_suffix", "{hunter2}"}}},
         {"number 2 has an unknown name; the names are host, port,",
          {{"host", "a"}, {"hunter2", "password"}}}};
@@ -213,12 +214,14 @@ TEST_F(GivenSettings, remedies_name_where_the_password_comes_from) {
 }
 
 TEST_F(GivenSettings, failures_and_findings_name_the_variable_and_keep_a_name) {
+    const Variables variables{{{"REDLOCK_QUARANTINE", "0"}}};
     RedisServer server;
     server.query({"CONFIG", "SET", "maxmemory", "1"});
     const StandardError log;
     Redlock locks{Settings::from({{"host", server.socket_path()}})};
     std::string text;
-    const CheckReport report = locks.check().value();
+    const std::string sentinel = "redis+sentinel" + dead_tcp_uri().substr(std::strlen("redis")) + "/main";
+    const CheckReport report = Redlock{Settings::from({{"nodes", sentinel}})}.check().value();
     for (const Finding& finding : report.findings) text += finding.remedy;
     EXPECT_THAT(text, testing::AllOf(testing::HasSubstr("REDLOCK_QUARANTINE"),
                                      testing::Not(testing::HasSubstr("Options::restart_quarantine"))));

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Tests a process that cannot start more threads. The library needs a thread for renewal, for lost() and for
-// work that a call left unfinished. Any other lock must work without one.
+// Tests a process that cannot start more threads. The library needs a thread for renewal, for a ttl above
+// the quarantine, for lost() and for work that a call left unfinished. Any other lock must work without one.
 #include <dlfcn.h>
 #include <pthread.h>
 
@@ -40,12 +40,12 @@ TEST(Shortage, unfinished_work_of_a_call_is_left_to_the_next_call) {
     auto locks = connect_to(cluster);
     {
         const Shortage shortage;
-        ASSERT_TRUE(locks.lock("name", {.ttl = 60s, .wait = 30s}));
+        ASSERT_TRUE(locks.lock("name", {.ttl = 30s, .wait = 30s}));
         cluster.pause_first(1);
-        for (int i = 0; i < 3; ++i) EXPECT_TRUE(locks.try_lock("name", 60s));
+        for (int i = 0; i < 3; ++i) EXPECT_TRUE(locks.try_lock("name", 30s));
     }
     cluster.resume_all();
-    EXPECT_TRUE(locks.try_lock("name", 60s));
+    EXPECT_TRUE(locks.try_lock("name", 30s));
     EXPECT_TRUE(eventually(patience, [&] { return is_clean(cluster); }));
 }
 
@@ -56,8 +56,9 @@ TEST(Shortage, R13_nothing_is_locked_that_could_not_be_renewed) {
     {
         const Shortage shortage;
         EXPECT_THROW(static_cast<void>(locks.lock("name", {.ttl = 60s, .renew = true})), std::system_error);
+        EXPECT_THROW(static_cast<void>(locks.try_lock("name", 31s)), std::system_error) << "it needs looks";
         EXPECT_TRUE(is_clean(cluster));
-        auto lock = locks.try_lock("name", 60s);
+        auto lock = locks.try_lock("name", 30s);
         ASSERT_TRUE(lock);
         EXPECT_THROW(static_cast<void>(lock->lost()), std::system_error);
         EXPECT_TRUE(lock->owns_lock());

@@ -20,12 +20,12 @@
 #include <vector>
 
 #include "integration/fixture.hpp"
-#include "integration/growth_parts.hpp"
 #include "integration/will_parts.hpp"
 #include "redlock/detail/will/file_system.hpp"
 #include "redlock/detail/will/format.hpp"
 #include "redlock/hiredis/fenced.hpp"
 #include "redlock/will.hpp"
+#include "support/managed_service.hpp"
 #include "support/stored.hpp"
 #include "support/will_folder.hpp"
 
@@ -53,7 +53,6 @@ class Stored : public ::testing::TestWithParam<std::string> {
 
     [[nodiscard]] Redlock connect() const {
         Options options = patient();
-        options.restart_quarantine = 0ms;  // the nodes are new, but have forgotten nothing
         options.fence_suffix = fence_suffix();
         return Redlock{nodes.uris(), options};
     }
@@ -226,30 +225,32 @@ TEST_P(StoredWill, frees_its_locks_and_their_tokens_rise) {
 
 INSTANTIATE_TEST_SUITE_P(By, StoredWill, ::testing::Values("0.4", "0.5", "0.7"), name_of_release);
 
-// Only the old marks on two nodes show that the third has been emptied. Each release has a database.
-TEST(StoredMark, shows_which_node_is_empty) {
-    Cluster servers{3};
-    for (const std::size_t node : {0U, 1U, 2U}) ASSERT_TRUE(has_run_for(servers[node], 4s));
-    int db = 0;
+std::string stored_mark(const char* release) {
+    return stored_pieces(stored_by(release) / "redlock-since.txt").at(0);
+}
+
+// Today's client cannot tell from these whether the server has forgotten locks.
+TEST(StoredMark, of_an_earlier_format_is_replaced_and_begins_a_quarantine) {
+    RedisServer server;
     for (const char* release : {"0.3", "0.7"}) {
         SCOPED_TRACE(release);
-        const std::string mark = stored_pieces(stored_by(release) / "redlock-since.txt").at(0);
-        const std::string database = std::to_string(++db);
-        std::vector<std::string> uris = servers.uris();
-        for (std::string& uri : uris) uri += "?db=" + database;
-        for (const std::size_t node : {0U, 1U}) {
-            servers[node].query({"SELECT", database});
-            servers[node].query({"SET", "redlock-since", mark});
-        }
-        const auto recorder = std::make_shared<Recorder>();
-        Options options = quarantined_for(2s);
-        options.observer = recorder;
-        Redlock locks{uris, options};
-        EXPECT_TRUE(got(locks.lock("a", {.ttl = 2s, .wait = patience})));
-        EXPECT_TRUE(recorder->hears("quarantined 2")) << recorder->text();
-        EXPECT_EQ(recorder->count("quarantined 0") + recorder->count("quarantined 1"), 0U);
-        EXPECT_EQ(servers[0].get("redlock-since"), mark);
+        server.query({"SET", "redlock-since", stored_mark(release)});
+        const Failure failure = Redlock{server.uri(), patient()}.lock("a", one_attempt).error();
+        EXPECT_TRUE(failure.quarantine_remaining()) << failure.message();
+        EXPECT_THAT(server.get("redlock-since").value(),
+                    ::testing::HasSubstr(server.info("server", "run_id")));
     }
+}
+
+// The mark names a process that is gone, so it counts only where INFO has no run ID.
+TEST(StoredMark, counts_with_its_age_and_shows_a_restart) {
+    RedisServer server;
+    server.query({"SET", "redlock-since", stored_mark("0.8")});
+    const ManagedService service{server, {.hidden_fields = {"run_id"}}};
+    EXPECT_TRUE(got(Redlock{service.uri(), patient()}.lock("a", one_attempt)));
+    EXPECT_EQ(server.get("redlock-since"), stored_mark("0.8"));
+    EXPECT_THAT(Redlock(server.uri(), patient()).lock("b", one_attempt).error().message(),
+                ::testing::HasSubstr("it has restarted"));
 }
 
 }  // namespace

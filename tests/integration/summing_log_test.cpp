@@ -123,7 +123,7 @@ TEST_F(RecommendedLog, of_a_forked_child_counts_only_its_own_failures) {
 }
 
 TEST_F(RecommendedLog, counts_each_call_of_a_real_quarantine_while_log_to_writes_them_all) {
-    const RedisServer server;
+    const RedisServer server{{.is_new = true}};
     Settings settings = Settings::from({{"host", server.socket_path()}, {"quarantine", "10m"}});
     const auto errors = std::make_shared<int>(0);
     settings.options.node_timeout = settings.options.connect_timeout = patience;

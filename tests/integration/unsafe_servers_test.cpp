@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// The log and check() name the settings with which a server loses locks, and a refused login writes nothing.
+// Without a quarantine, the log and check() name the settings with which a server loses locks.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <memory>
@@ -24,7 +25,8 @@ using testing::IsEmpty;
 using testing::Not;
 
 // Returns the warnings about unsafe nodes from the whole life of a Redlock.
-std::vector<std::string> risks_logged(const std::vector<std::string>& uris, Options options = patient(),
+std::vector<std::string> risks_logged(const std::vector<std::string>& uris,
+                                      Options options = without_quarantine(),
                                       const std::function<void(Redlock&)>& use = warm_up) {
     const Warnings log;
     {
@@ -60,7 +62,7 @@ TEST(UnsafeServers, the_log_names_the_first_step_the_page_and_another_server_for
 
 TEST(UnsafeServers, a_later_login_warns_only_of_a_new_risk) {
     RedisServer server;
-    const auto lines = risks_logged({server.uri()}, patient(), [&](Redlock& locks) {
+    const auto lines = risks_logged({server.uri()}, without_quarantine(), [&](Redlock& locks) {
         warm_up(locks);
         server.restart();
         for (const char* name : {"a", "b", "c"}) {
@@ -79,10 +81,13 @@ TEST(UnsafeServers, a_durable_node_without_a_memory_limit_gets_no_warning) {
     EXPECT_THAT(risks_logged({server.uri()}), IsEmpty());
 }
 
-TEST(UnsafeServers, a_quarantine_excuses_only_the_missing_file) {
+TEST(UnsafeServers, with_the_quarantine_a_stock_server_that_may_evict_is_in_order) {
     RedisServer server;
     let_evict(server);
-    EXPECT_THAT(risks_logged({server.uri()}, quarantined_for(1ms)), ElementsAre(Not(HasSubstr("append"))));
+    EXPECT_THAT(risks_logged({server.uri()}, patient()), IsEmpty());
+    const CheckReport report = Redlock{server.uri(), patient()}.check().value();
+    EXPECT_TRUE(report.is_fit()) << report;
+    EXPECT_THAT(to_string(report), HasSubstr("quarantine 30"));
 }
 
 TEST(UnsafeServers, a_user_without_INFO_locks_and_gets_no_warning) {
@@ -106,34 +111,17 @@ TEST(UnsafeServers, the_login_still_takes_one_round_trip) {
         options.observer = std::make_shared<Observer>();
         DrivenTransport driven{{"redis://:secret@127.0.0.1:" + std::to_string(node.port()) + "/1"}, options};
         EXPECT_TRUE(driven.comes_up());
-        EXPECT_THAT(node.requests(), testing::Contains(Request{"INFO", "memory"}));
+        EXPECT_EQ(std::ranges::count(node.requests(), Request{"INFO", "memory"}),
+                  options.restart_quarantine == 0s ? 1 : 0);
     }
-}
-
-TEST(UnsafeServers, R43_only_an_accepted_login_writes_the_mark) {
-    RedisServer server{
-        {.tcp = true, .users = {"app on >secret ~* +@all", "fixed on >secret ~* +@all -select"}}};
-    for (const std::string& uri :
-         {server.tcp_uri("app:wrong"), server.tcp_uri("nobody:secret"), server.tcp_uri(":needless"),
-          server.tcp_uri() + "/99", server.tcp_uri("fixed:secret") + "/1"}) {
-        DrivenTransport driven{{uri}, quarantined_for(1ms)};
-        EXPECT_FALSE(driven.comes_up()) << uri;
-        EXPECT_EQ(server.query({"DEL", "redlock-since"}).number(), 0) << uri;
-    }
-    DrivenTransport driven{{server.tcp_uri("app:secret") + "/1"}, quarantined_for(1ms)};
-    ASSERT_TRUE(driven.comes_up());
-    EXPECT_EQ(driven.ups[0].marked_for, 0s);
-    ASSERT_TRUE(driven.is_answered({"GET", "redlock-since"}));
-    EXPECT_THAT(driven.replies, ElementsAre(testing::StartsWith("since ")));
-    EXPECT_THAT(server.keys(), IsEmpty());
 }
 
 TEST(UnsafeServers, check_finds_a_node_that_does_not_sync_during_a_rewrite) {
     const RedisServer server{{.append_only = true, .arguments = {"--no-appendfsync-on-rewrite", "yes"}}};
-    Redlock locks{server.uri(), patient()};
+    Redlock locks{server.uri(), without_quarantine()};
     EXPECT_THAT(finding_of(locks, Finding::Code::not_durable).value().remedy,
                 HasSubstr("no-appendfsync-on-rewrite no"));
-    Redlock with_quarantine{server.uri(), quarantined_for(1ms)};
+    Redlock with_quarantine{server.uri(), patient()};
     EXPECT_FALSE(finding_of(with_quarantine, Finding::Code::not_durable));
 }
 
@@ -147,7 +135,7 @@ std::string all_said_about(std::map<std::string, std::string> facts) {
     });
     std::string said;
     const auto check = [&](Redlock& locks) { said = to_string(locks.check().value()); };
-    for (const std::string& line : risks_logged({node.uri()}, patient(), check)) said += line;
+    for (const std::string& line : risks_logged({node.uri()}, without_quarantine(), check)) said += line;
     return said;
 }
 
@@ -166,7 +154,7 @@ TEST(UnsafeServers, Dragonfly_has_no_file_and_evicts_as_a_cache) {
                                 {"memory", "maxmemory:1000\r\nmaxmemory_policy:eviction\r\n"}}),
                 AllOf(HasSubstr("Dragonfly df-v1.40.0"), HasSubstr("otherwise --cache_mode=false"),
                       HasSubstr("warning not_durable"), HasSubstr("a restart forgets"),
-                      HasSubstr("clock_offset"), Not(HasSubstr("quarantine"))));
+                      HasSubstr("clock_offset"), Not(HasSubstr("restart_quarantine"))));
 }
 
 TEST(UnsafeServers, Garnet_needs_its_transaction_mode) {

@@ -23,7 +23,7 @@ const std::vector<User>& users() {
                                         {"no_zrem", "~* &* -zrem"},
                                         {"no_sorted_sets", "~* &* -@sortedset"},
                                         {"no_pub_sub", "~* &* -@pubsub"},
-                                        {"no_queues", "~name ~{name}:redlock-fence &*"}};
+                                        {"no_queues", "~name ~{name}:redlock-fence ~redlock-since &*"}};
     return list;
 }
 

@@ -152,8 +152,8 @@ TEST(WaitingQueue, a_waiter_cancelled_while_it_lets_others_go_first_leaves_the_q
 
 TEST(WaitingQueue, a_restarted_node_sends_notices_again) {
     Cluster cluster{1};
-    auto holding = connect_to(cluster, soon_again());
-    auto locks = connect_to(cluster, soon_again());
+    auto holding = connect_to(cluster, without_quarantine(soon_again()));
+    auto locks = connect_to(cluster, without_quarantine(soon_again()));
     for (const bool is_restarted : {false, true}) {
         if (is_restarted) cluster[0].restart();
         auto held = holding.lock("name", for_long).value();

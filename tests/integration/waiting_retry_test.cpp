@@ -29,7 +29,7 @@ std::vector<double> delays_of_attempts(const std::string& uri) {
     std::vector<Steady::time_point> times;
     Watched client{{uri}, options};
     client.sent->before_each = [&](std::string_view request) {
-        if (request.find("SET") != std::string_view::npos) times.push_back(Steady::now());
+        if (request.contains("\r\nSET\r\n")) times.push_back(Steady::now());
     };
     static_cast<void>(client.locks.lock("name", {.ttl = 1h, .wait = 60s}));
     std::vector<double> delays;

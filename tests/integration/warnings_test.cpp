@@ -13,7 +13,6 @@
 #include <vector>
 
 #include "integration/fixture.hpp"
-#include "integration/sentinel_parts.hpp"
 #include "redlock/mutex.hpp"
 
 namespace redlock::test {
@@ -36,7 +35,7 @@ TEST(RealFaults, R78_a_restart_and_a_wrong_password_each_begin_and_end_once) {
     RedisServer server{{.tcp = true, .append_only = true, .users = {"app on >secret ~* +@all"}}};
     const Warnings log;
     {
-        Redlock locks{server.tcp_uri("app:secret"), log.added_to(patient())};
+        Redlock locks{server.tcp_uri("app:secret"), log.added_to(without_quarantine())};
         warm_up(locks);
         server.terminate();  // a killed server may still accept the reconnect, and then reset it
         work_until_logged(locks, log, "is down");
@@ -106,38 +105,21 @@ TEST(RealFaults, R78_a_name_outside_the_users_key_patterns_gets_advice_on_keys) 
     work_until_logged(locks, log, "to the lock's keys; check(name)");
 }
 
-std::vector<std::string> ttl_warnings(const std::vector<std::string>& uris, std::chrono::milliseconds ttl,
-                                      std::chrono::milliseconds extension) {
-    Options options = patient();
-    options.restart_quarantine = 300ms;
+std::vector<std::string> margin_warnings(std::chrono::milliseconds ttl, std::chrono::milliseconds margin) {
+    const RedisServer server;
     const Warnings log;
     {
-        Redlock locks{uris, log.added_to(options)};
-        for (const char* name : {"a", "b"}) {
-            EXPECT_TRUE(eventually(patience, [&] {
-                auto lock = locks.try_lock(name, ttl);
-                return lock && lock->extend(extension);
-            }));
-        }
+        Redlock locks{server.uri(), log.added_to(patient())};
+        for (const char* name : {"a", "b"})
+            static_cast<void>(locks.try_lock(name, ttl).value().expiring(margin));
     }
-    return log.at_end("longer than the quarantine");
+    return log.at_end("quarantine");
 }
 
-TEST(Misuse, a_ttl_above_the_quarantine_gets_one_warning) {
-    const Cluster cluster{2};
-    EXPECT_THAT(ttl_warnings(cluster.uris(), 60s, 300ms), ElementsAre(HasSubstr("a ttl of 60000 ms")));
-    EXPECT_THAT(ttl_warnings(cluster.uris(), 300ms, 301ms), ElementsAre(HasSubstr("restart_quarantine")));
-    EXPECT_THAT(ttl_warnings(cluster.uris(), 300ms, 300ms), IsEmpty());
-}
-
-TEST(Misuse, only_plain_servers_with_an_append_only_file_excuse_a_long_ttl) {
-    const RedisServer persistent{{.tcp = true, .append_only = true}};
-    const RedisServer forgetful;
-    const FakeSentinel sentinel{{.port = persistent.port()}};
-    EXPECT_THAT(ttl_warnings({persistent.uri()}, 60s, 60s), IsEmpty());
-    EXPECT_THAT(ttl_warnings({persistent.uri(), forgetful.uri()}, 60s, 60s),
-                ElementsAre(HasSubstr(forgetful.uri())));
-    EXPECT_THAT(ttl_warnings({sentinel_uri({sentinel.place()})}, 60s, 60s), testing::SizeIs(1));
+TEST(Misuse, a_ttl_above_the_quarantine_gets_one_warning_only_if_its_holder_is_slow_to_stop) {
+    EXPECT_THAT(margin_warnings(5min, 15s), ElementsAre(HasSubstr("restart_quarantine to 45.0 s")));
+    EXPECT_THAT(margin_warnings(5min, 10s), IsEmpty());
+    EXPECT_THAT(margin_warnings(30s, 15s), IsEmpty());
 }
 
 std::vector<std::string> thread_warnings(const std::function<void(Redlock&)>& use) {

@@ -138,10 +138,11 @@ TEST_F(WatchedServers, a_lock_of_a_shard_is_kept) {
     expect_kept(shards.lock(name, how).value());
 }
 
-TEST_F(WatchedServers, keys_return_to_nodes_in_quarantine) {
-    options.restart_quarantine = 1s;
-    auto locks = connect_to(cluster, options);
-    expect_kept(hold_all(locks), restart);
+TEST_F(WatchedServers, keys_return_without_a_quarantine) {
+    auto locks = connect_to(cluster, without_quarantine(options));
+    const auto all = hold_all(locks);
+    expect_kept(all, restart);
+    expect_kept(all, flush);
 }
 
 TEST_F(WatchedServers, keys_return_behind_a_proxy_that_shows_no_restart) {
@@ -176,7 +177,7 @@ TEST_F(WatchedServers, keys_return_although_renew_limit_allows_no_more_renewals)
 }
 
 TEST_F(WatchedServers, every_holder_learns_that_a_quorum_has_forgotten) {
-    auto locks = connect_to(cluster, options);
+    auto locks = connect_to(cluster, without_quarantine(options));
     const auto all = hold_all(locks);
     ASSERT_TRUE(come_to_be_on(3, cluster, all));
     std::deque<std::stop_token> tokens;
@@ -191,7 +192,7 @@ TEST_F(WatchedServers, every_holder_learns_that_a_quorum_has_forgotten) {
 }
 
 TEST_F(WatchedServers, no_key_returns_while_no_quorum_can_confirm_it) {
-    auto locks = connect_to(cluster, options);
+    auto locks = connect_to(cluster, without_quarantine(options));
     const Lock lock = locks.lock("a", how).value();
     ASSERT_TRUE(comes_to_all(lock));
     cluster.kill_first(2);

@@ -122,16 +122,17 @@ TEST(WorkPerLock, A_coroutine_allocates_three_times) {
     }
 }
 
-TEST(WorkPerLock, A_blocking_caller_allocates_at_most_fourteen_times) {
+// One of them is the frame of the task that waits out a pause.
+TEST(WorkPerLock, A_blocking_caller_allocates_at_most_fifteen_times) {
     Cluster cluster{5};
-    for (const bool is_fenced : {false, true}) EXPECT_LE(allocations_of(blocking, cluster, is_fenced), 14);
+    for (const bool is_fenced : {false, true}) EXPECT_LE(allocations_of(blocking, cluster, is_fenced), 15);
 }
 
 // The events of an attempt, a grant and a release are built even if the log does not write them.
 TEST(WorkPerLock, The_default_log_adds_at_most_sixteen_allocations) {
     Cluster cluster{5};
     EXPECT_LE(allocations_of(coroutines(1), cluster, true, patient()), 3 + 16);
-    EXPECT_LE(allocations_of(blocking, cluster, true, patient()), 14 + 16);
+    EXPECT_LE(allocations_of(blocking, cluster, true, patient()), 15 + 16);
 }
 
 // With one node, the number of polls does not depend on the order of the replies.

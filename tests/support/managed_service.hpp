@@ -45,6 +45,21 @@ class ManagedService {
         return "redis+cluster://127.0.0.1:" + std::to_string(proxy_.port()) + "/t";
     }
 
+    // NOLINTNEXTLINE(misc-no-recursion): as deep as the reply
+    [[nodiscard]] static std::string resp_of(const Reply& reply) {
+        switch (reply.kind) {
+            case Reply::Kind::nil: return "$-1\r\n";
+            case Reply::Kind::status: return "+" + reply.text + "\r\n";
+            case Reply::Kind::error: return "-" + reply.text + "\r\n";
+            case Reply::Kind::string: return bulk(reply.text);
+            case Reply::Kind::integer: return ":" + std::to_string(reply.integer) + "\r\n";
+            case Reply::Kind::array: break;
+        }
+        std::string bytes = "*" + std::to_string(reply.elements.size()) + "\r\n";
+        for (const Reply& element : reply.elements) bytes += resp_of(element);
+        return bytes;
+    }
+
    private:
     Answer answer(Request request) {
         const std::string& name = request[0];
@@ -72,21 +87,6 @@ class ManagedService {
                 shown += line + "\n";
         }
         return shown;
-    }
-
-    // NOLINTNEXTLINE(misc-no-recursion): as deep as the reply
-    [[nodiscard]] static std::string resp_of(const Reply& reply) {
-        switch (reply.kind) {
-            case Reply::Kind::nil: return "$-1\r\n";
-            case Reply::Kind::status: return "+" + reply.text + "\r\n";
-            case Reply::Kind::error: return "-" + reply.text + "\r\n";
-            case Reply::Kind::string: return bulk(reply.text);
-            case Reply::Kind::integer: return ":" + std::to_string(reply.integer) + "\r\n";
-            case Reply::Kind::array: break;
-        }
-        std::string bytes = "*" + std::to_string(reply.elements.size()) + "\r\n";
-        for (const Reply& element : reply.elements) bytes += resp_of(element);
-        return bytes;
     }
 
     const Restrictions restrictions_;

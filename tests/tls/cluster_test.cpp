@@ -20,7 +20,7 @@ TEST_F(TlsCluster, a_slot_is_followed_under_the_name_that_its_master_announces) 
     Options options = patient();
     options.tls = tls();
     options.connect_timeout = 10s;
-    options.restart_quarantine = 1s;
+    cluster.write_old_mark("t");
     Redlock locks{cluster.uri("t", ":secret"), options};
     auto lock = locks.lock("{t}a", {.ttl = 60s, .wait = 30s});
     ASSERT_TRUE(lock) << lock.error().message();

@@ -346,7 +346,7 @@ TEST_F(TlsNodes, connections_that_are_cut_anywhere_are_reopened) {
 
 TEST_F(TlsNodes, a_node_that_restarted_is_reconnected) {
     Cluster cluster{3, with_tls()};
-    Redlock locks{tls_uris(cluster), over_tls()};
+    Redlock locks{tls_uris(cluster), without_quarantine(over_tls())};
     warm_up(locks);
     for (int i = 0; i < 3; ++i) {
         cluster.restart_all(Data::discard);
@@ -372,7 +372,7 @@ TEST_F(TlsNodes, reconnects_resume_the_session) {
         EXPECT_EQ(counting->all, 4) << version;
         EXPECT_EQ(counting->resumed, 3) << version;
         server.restart();  // it gets new ticket keys, so it cannot resume the old session
-        Redlock locks{{server.tls_uri()}, over_tls(counting)};
+        Redlock locks{{server.tls_uri()}, without_quarantine(over_tls(counting))};
         EXPECT_TRUE(got(locks.lock("a", {.ttl = 10s, .wait = 10s})));
         EXPECT_EQ(counting->resumed, 3) << version;
     }
@@ -380,7 +380,7 @@ TEST_F(TlsNodes, reconnects_resume_the_session) {
 
 TEST_F(TlsNodes, certificates_can_be_rotated_at_run_time) {
     Cluster cluster{3, with_tls(true)};
-    Redlock locks{tls_uris(cluster), over_tls(openssl_tls(mutual()))};
+    Redlock locks{tls_uris(cluster), without_quarantine(over_tls(openssl_tls(mutual())))};
     warm_up(locks);
     // Switch the servers and the client to a new CA. Existing connections stay open.
     ca_ = CertificateAuthority{};
