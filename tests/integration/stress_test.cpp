@@ -101,6 +101,7 @@ TEST_F(StressLong, no_two_holders_nobody_stuck_and_no_key_left) {
     Options options;
     options.node_timeout = 500ms;
     options.reconnect_max = 100ms;
+    options.restart_quarantine = 0ms;  // the nodes are durable, and restart many times a minute
     std::vector<Redlock> clients;
     for (int i = 0; i < 4; ++i) clients.push_back(connect_to(cluster, options));
     const unsigned seed = told_seed("stress");
