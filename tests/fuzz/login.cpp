@@ -121,6 +121,7 @@ class Client final : private redlock::detail::TransportEvents {
     void on_up(std::size_t, const redlock::detail::NodeInfo& info) override {
         must(info.is_master, "a replica is never reported as up");
         must_hide_secrets(info.scripts_refusal);
+        must_hide_secrets(info.info_refusal);
         ++ups_;
         unanswered_ = 2;
         for (std::size_t i = 0; i < unanswered_; ++i) {

@@ -26,8 +26,9 @@ void vote(Round& round, Node& node, const ClockBase& clock, const Options& optio
     round.ballots[0].values[0] = 1;                 // fails: const
     round.own_->ballots[0].vote = Vote::granted;    // fails: private
     node.cast(round, {Vote::granted});              // fails: private
-    node.eligibility_.excuse_mark();                // fails: private
-    const Voter stranger{0, clock, options};        // fails: private
+    node.eligibility_.allow_writes();               // fails: private
+    node.note_witness({});                          // fails: private
+    const Voter stranger{0, clock, options, ""};    // fails: private
 #endif
 }
 
@@ -52,10 +53,13 @@ void lease(Lease& held, const Round& round, TimePoint later) {
     const Lease keyless({}, held.spec, held.grant, {}, later, later, 0);         // fails: explicit
     const Lease copied{held};                                                    // fails: deleted
     held.valid_until_ = later;                                                   // fails: private
+    held.doubt_.on_yes(later, later);                                            // fails: private
+    held.grant->last_yes_ = later;                                               // fails: private
     held.state_ = LeaseState::held;                                              // fails: private
     held.grant->proved_until_ = later;                                           // fails: private
     held.grant->fences_[0] = 1;                                                  // fails: private
     held.grant->is_given_up_ = false;                                            // fails: private
+    held.grant->ceiling.lifted_ = 1;                                             // fails: private
     held.grant->ceiling.propose(1);                                              // fails: private
     held.grant->ceiling.confirm(1);                                              // fails: private
 #endif

@@ -77,6 +77,18 @@ TEST_F(Metrics, count_readers_among_all_calls_and_by_themselves) {
     EXPECT_TRUE(has("redlock_shares_total 1")) << text();
 }
 
+TEST_F(Metrics, count_reclaims_and_unconfirmed_locks) {
+    PrometheusObserver observer{registry};
+    EXPECT_TRUE(has("redlock_reclaims_total 0")) << text();
+    EXPECT_TRUE(has(R"(redlock_losses_total{reason="unconfirmed"} 0)")) << text();
+    observer.on_reclaimed(of<ReclaimedEvent>(&one));
+    auto lost = of<LostEvent>(&one);
+    lost.reason = LostEvent::Reason::unconfirmed;
+    observer.on_lost(lost);
+    EXPECT_TRUE(has("redlock_reclaims_total 1")) << text();
+    EXPECT_TRUE(has(R"(redlock_losses_total{reason="unconfirmed"} 1)")) << text();
+}
+
 TEST_F(Metrics, a_node_is_up_while_any_redlock_reaches_it) {
     PrometheusObserver observer{registry};
     auto node = of<NodeEvent>(&one);

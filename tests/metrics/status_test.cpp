@@ -75,10 +75,10 @@ TEST_F(Gauges, an_expired_lock_has_no_age) {
 }
 
 TEST_F(Gauges, a_quarantine_ends_without_events) {
-    Cluster cluster{1};
+    Cluster cluster{1, {.is_new = true}};
     options_.restart_quarantine = 3s;
     Redlock locks = connect_to(cluster, options_);
-    EXPECT_FALSE(got(locks.try_lock("name", 1s)));
+    EXPECT_FALSE(got(locks.lock("name", {.ttl = 1s, .wait_unreachable = 0s})));
     ASSERT_TRUE(becomes("node_quarantined", 1));
     EXPECT_TRUE(becomes("node_quarantined", 0));
     EXPECT_EQ(gauge("node_up"), 1);
@@ -147,6 +147,7 @@ TEST_F(Gauges, are_correct_after_missed_events) {
         cluster[0].restart();
         ASSERT_TRUE(eventually(patience,
                                [&] { return locks.nodes().at(0).state == NodeStatus::State::quarantined; }));
+        static_cast<void>(locks.nodes());  // the event follows the mark's second write
     }
     EXPECT_TRUE(becomes("node_quarantined", 1));
     EXPECT_EQ(gauge("node_up"), 0);

@@ -213,18 +213,26 @@ TYPED_TEST(LikeRedis, a_killed_node_is_unreachable_at_once) {
     EXPECT_EQ(failed.error().nodes()[1].vote, Vote::unreachable);
 }
 
-TYPED_TEST(LikeRedis, a_majority_that_forgets_grants_a_held_lock_again_unless_it_is_quarantined) {
+TYPED_TEST(LikeRedis, a_majority_that_forgets_grants_a_held_lock_again_only_without_the_quarantine) {
     auto ours = this->client();
-    const auto held = ours.try_lock("a", 60s).value();
+    const auto held = ours.try_lock("a", 20s).value();
     ASSERT_TRUE(this->reaches_all("a"));
     this->nodes_.restart_empty(0);
     this->nodes_.restart_empty(1);
-    Options careful = patient();
-    careful.restart_quarantine = 60s;
-    const auto refused = this->client(careful).try_lock("a", 60s);
+    const auto refused = this->client().lock("a", {.ttl = 20s, .wait_unreachable = 0s});
     ASSERT_FALSE(refused);
     EXPECT_NE(refused.error().message().find("quarantined"), std::string::npos) << refused.error().message();
-    EXPECT_TRUE(got(this->client().lock("a", {.ttl = 60s, .wait = patience})));
+    Options careless = patient();
+    careless.restart_quarantine = 0s;
+    EXPECT_TRUE(got(this->client(careless).lock("a", {.ttl = 20s, .wait = patience})));
+}
+
+TYPED_TEST(LikeRedis, a_holder_reclaims_its_lock_from_nodes_that_forget) {
+    auto locks = this->client();
+    auto held = locks.try_lock("a", 20s).value();
+    for (std::size_t i = 0; i < 3; ++i) this->nodes_.restart_empty(i);
+    EXPECT_TRUE(eventually(patience, [&] { return held.extend(20s).has_value(); }));
+    EXPECT_TRUE(held.unlock());
 }
 
 }  // namespace

@@ -58,6 +58,21 @@ TEST(TestNodes, pass_the_check_and_are_not_in_quarantine) {
     EXPECT_TRUE(got(Redlock{nodes.uris(), careful}.try_lock("a", 60s)));
 }
 
+TEST(TestNodes, pause_after_forget_but_not_after_stop_and_heal) {
+    Nodes nodes{1};
+    Redlock locks{nodes.uris(), patient()};
+    const LockOptions at_once{.ttl = 10s, .wait_unreachable = 0s};
+    EXPECT_TRUE(got(locks.lock("a", at_once)));
+    nodes[0].stop();
+    nodes[0].heal();
+    EXPECT_TRUE(got(Redlock{nodes.uris(), patient()}.lock("b", at_once)));
+    EXPECT_TRUE(eventually(patience, [&] { return got(locks.lock("c", at_once)); }));
+    nodes[0].forget();
+    const auto refused = locks.try_lock("d", 10s);
+    ASSERT_FALSE(refused);
+    EXPECT_GT(refused.error().quarantine_remaining(), 20s) << refused.error().message();
+}
+
 TEST(TestNodes, take_holds_a_resource_until_its_ttl_or_release) {
     Nodes nodes;
     Redlock locks{nodes.uris(), patient()};

@@ -213,7 +213,7 @@ TEST(Adopt, R25_a_node_in_quarantine_gives_out_no_fencing_token) {
     Options options;
     options.restart_quarantine = 30s;
     World world{3};
-    world[0]->info.uptime = 1s;
+    world.flush(0);
     auto locks = connected_to(world, options);
     leave_on(world, 3);
     ASSERT_TRUE(locks.adopt("name", passed_on, 20s));

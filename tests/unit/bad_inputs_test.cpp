@@ -167,9 +167,6 @@ Section all_options() {
         "Options",
         {options(
              "the node rediss://a, and no tls", [](Options&) {}, "rediss://a"),
-         options(
-             "the node redis+sentinel://s1/orders, and no restart_quarantine", [](Options&) {},
-             "redis+sentinel://s1/orders"),
          options("node_timeout = 0ms", [](Options& o) { o.node_timeout = 0ms; }),
          options("node_timeout = 61s", [](Options& o) { o.node_timeout = 61s; }),
          options("drift_factor = -0.1", [](Options& o) { o.drift_factor = -0.1; }),
@@ -181,6 +178,7 @@ Section all_options() {
          options("fence_suffix = \"{a}\"", [](Options& o) { o.fence_suffix = "{a}"; }),
          options("queue_suffix = \"redlock-fence\"", [](Options& o) { o.queue_suffix = "redlock-fence"; }),
          options("restart_quarantine = -1ms", [](Options& o) { o.restart_quarantine = -1ms; }),
+         options("drift_floor = 4s", [](Options& o) { o.drift_floor = 4s; }),
          options("restart_quarantine = 10s, ask_nodes = false",
                  [](Options& o) { o.restart_quarantine = 10s, o.ask_nodes = false; }),
          options("retry.base = 0ms", [](Options& o) { o.retry.base = 0ms; }),

@@ -45,7 +45,7 @@ class Findings : public ::testing::Test {
     }
 
     std::vector<detail::NodeFacts> nodes{good_node(), good_node(), good_node()};
-    Options options{};
+    Options options{.restart_quarantine = 0s};  // a quarantine excuses most faults
 };
 
 TEST_F(Findings, There_are_none_if_nothing_is_wrong) {
@@ -103,27 +103,13 @@ TEST_F(Findings, If_two_clocks_differ_the_one_closer_to_ours_is_trusted) {
     }
 }
 
-TEST_F(Findings, Replicas_are_reported_unless_a_failover_to_them_is_noticed) {
+TEST_F(Findings, Replicas_are_reported_only_without_a_quarantine) {
     nodes[0].replication = "role:master\r\nconnected_slaves:2\r\n";
-    for (const auto quarantine : {0s, 10s}) {
-        options.restart_quarantine = quarantine;
-        EXPECT_EQ(only().code, Code::replicated);
-        EXPECT_EQ(only().severity, Severity::warning);
-    }
-    nodes[0].endpoint = "redis+sentinel://a/main";
-    EXPECT_EQ(only().code, Code::failover) << "behind sentinels, the quarantine covers a failover";
-}
-
-TEST_F(Findings, The_remedy_for_a_replica_names_only_what_is_missing) {
-    using testing::Not;
-    nodes[0].replication = "role:master\r\nconnected_slaves:1\r\n";
-    EXPECT_THAT(only().remedy, HasSubstr("redis+sentinel:// and Options::restart_quarantine"));
-    options.restart_quarantine = 10s;
-    EXPECT_THAT(only().remedy, Not(HasSubstr("quarantine")));
-    options.restart_quarantine = 0s;
-    nodes[0].endpoint = "redis+sentinel://a/main";
-    EXPECT_EQ(report().findings.back().code, Code::replicated);
-    EXPECT_THAT(report().findings.back().remedy, Not(HasSubstr("redis+sentinel://")));
+    EXPECT_EQ(only().code, Code::replicated);
+    EXPECT_EQ(only().severity, Severity::warning);
+    EXPECT_THAT(only().remedy, HasSubstr("leave Options::restart_quarantine unset"));
+    options = {};
+    EXPECT_TRUE(report().findings.empty()) << report();
 }
 
 TEST_F(Findings, An_old_server_grants_locks_without_its_replicas) {
@@ -254,9 +240,11 @@ TEST_F(Findings, Why_a_login_failed_decides_the_remedy) {
 
 TEST_F(Findings, A_quarantine_is_an_error_if_it_prevents_a_quorum) {
     options.restart_quarantine = 10s;
-    nodes[0].quarantine = {detail::Quarantine::Reason::restarted, 6200ms};
+    nodes[0].quarantine = {detail::Quarantine::Reason::other_process, 6200ms};
     EXPECT_EQ(only().severity, Severity::note);
-    EXPECT_EQ(only().what, "it restarted, and may have forgotten locks; its quarantine lasts 6.2 s more");
+    EXPECT_EQ(
+        only().what,
+        "it has restarted or failed over, and may have forgotten locks; its quarantine lasts 6.2 s more");
     nodes[1].quarantine = nodes[0].quarantine;
     const CheckReport all = report();
     ASSERT_EQ(all.findings.size(), 2U) << all;
@@ -264,15 +252,55 @@ TEST_F(Findings, A_quarantine_is_an_error_if_it_prevents_a_quorum) {
     EXPECT_THAT(all.findings[0].why, HasSubstr("no lock can be acquired"));
 }
 
-TEST_F(Findings, Sentinel_nodes_get_a_failover_finding_that_explains_the_quarantine) {
+TEST_F(Findings, A_failover_is_reported_if_the_quarantine_is_off_or_lacks_a_setting) {
     nodes[0].endpoint = "redis+sentinel://a/main";
-    options.restart_quarantine = 10s;
     EXPECT_EQ(only().code, Code::failover);
-    EXPECT_EQ(only().severity, Severity::note);
-    EXPECT_EQ(only().what, "sentinels choose the master, and restart_quarantine is 10000 ms");
-    EXPECT_THAT(only().remedy, HasSubstr("longest ttl"));
-    options.restart_quarantine = 0s;
     EXPECT_EQ(only().severity, Severity::warning);
+    options = {};
+    EXPECT_TRUE(report().findings.empty()) << report();
+    nodes[0].endpoint = "redis+cluster://a/t";
+    nodes[0].placement.hides_timeout = true;
+    EXPECT_EQ(only().severity, Severity::note);
+    EXPECT_THAT(only().what, HasSubstr("cluster-node-timeout"));
+}
+
+TEST_F(Findings, With_a_quarantine_a_cache_is_in_order_until_it_evicts_or_is_nearly_full) {
+    options = {};
+    nodes[0].pause = 30s;
+    nodes[0].persistence = "aof_enabled:0\r\n";
+    nodes[0].memory = "maxmemory:1000\r\nused_memory:899\r\nmaxmemory_policy:allkeys-lru\r\n";
+    nodes[0].stats = "evicted_keys:0\r\n";
+    EXPECT_TRUE(report().findings.empty()) << report();
+    EXPECT_EQ(report().nodes[0].whole_quarantine, 30s);
+    EXPECT_THAT(to_string(report()), HasSubstr("quarantine 30"));
+
+    nodes[0].stats = "evicted_keys:7\r\n";
+    EXPECT_EQ(only().code, Code::has_evicted);
+    EXPECT_EQ(only().severity, Severity::warning);
+    EXPECT_EQ(only().what, "it has evicted 7 keys since its start");
+
+    nodes[0].stats = "";
+    EXPECT_EQ(only().code, Code::evicts) << "the quarantine cannot see hidden evictions";
+
+    nodes[0].stats = "evicted_keys:0\r\n";
+    nodes[0].memory = "maxmemory:1000\r\nused_memory:900\r\nmaxmemory_policy:allkeys-lru\r\n";
+    EXPECT_EQ(only().code, Code::memory_nearly_full);
+    EXPECT_THAT(only().why, HasSubstr("after each eviction"));
+}
+
+TEST_F(Findings, A_missing_mark_is_only_a_note) {
+    options = {};
+    nodes[0].is_unmarked = true;
+    EXPECT_EQ(only().code, Code::unmarked);
+    EXPECT_EQ(only().severity, Severity::note);
+    EXPECT_TRUE(report().is_fit());
+}
+
+TEST_F(Findings, Two_servers_behind_one_address_are_an_error) {
+    nodes[1].has_other_server = true;
+    EXPECT_EQ(only().code, Code::several_servers);
+    EXPECT_EQ(only().severity, Severity::error);
+    EXPECT_EQ(only().node, 1U);
 }
 
 TEST_F(Findings, A_command_that_the_server_does_not_know_is_not_granted) {
@@ -310,15 +338,16 @@ TEST_F(Findings, A_cluster_gets_the_remedy_for_the_setting_that_is_at_fault) {
         EXPECT_THAT(remedy_for(vote, "no route", origin::no_hostname), HasSubstr("type is hostname"));
         EXPECT_THAT(remedy_for(vote, "no route", origin::seed_host), HasSubstr("unknown-endpoint"));
     }
-    EXPECT_THAT(remedy_for(Vote::refused, "ERR ACL failure in script: User a has no permissions", origin::ip),
-                HasSubstr("ACL SETUSER"));
+    EXPECT_THAT(
+        remedy_for(Vote::refused, "NOPERM no permissions to run the 'cluster|nodes' command", origin::ip),
+        HasSubstr("ACL SETUSER"));
 }
 
 TEST_F(Findings, The_text_gives_a_remedy_once_for_all_nodes) {
     nodes[0].endpoint = "memory://b";
     for (detail::NodeFacts& node : nodes) node.persistence = "aof_enabled:0\r\n";
     EXPECT_THAT(to_string(report()),
-                HasSubstr("ours\nwarning not_durable: all 3 nodes: appendonly is no\n  why"));
+                HasSubstr("off\nwarning not_durable: all 3 nodes: appendonly is no\n  why"));
     for (detail::NodeFacts& node : nodes) {
         node.persistence = good_node().persistence;
         node.fsync = "appendfsync\neverysec\n";
@@ -335,7 +364,7 @@ TEST_F(Findings, The_remedy_for_persistence_names_the_first_step_the_page_and_th
     nodes[0].persistence = "aof_enabled:0\r\n";
     const std::string remedy = only().remedy;
     EXPECT_THAT(remedy, testing::StartsWith("back up its data, then CONFIG SET"));
-    for (const char* words : {"docs/operate/nodes.md", "slows every client", "restart_quarantine"})
+    for (const char* words : {"docs/operate/nodes.md", "slows every client", "quarantine"})
         EXPECT_THAT(remedy, HasSubstr(words));
     nodes[0].persistence = "loading:0\r\n";
     EXPECT_EQ(only().code, Code::durability_unknown);
@@ -348,7 +377,7 @@ TEST_F(Findings, The_remedy_for_persistence_names_the_first_step_the_page_and_th
 TEST_F(Findings, Each_sign_of_an_unfinished_rewrite_is_enough) {
     for (const std::string sign :
          {"aof_rewrite_in_progress:1", "aof_rewrite_scheduled:1", "aof_last_bgrewrite_status:err"}) {
-        options.restart_quarantine.reset();
+        options.restart_quarantine = 0s;
         nodes[0].persistence = "aof_enabled:0\r\n" + sign + "\r\n";
         EXPECT_EQ(only().what, "appendonly is no");
         nodes[0].persistence = "aof_enabled:1\r\n" + sign + "\r\naof_base_size:88\r\n";
@@ -370,7 +399,7 @@ TEST_F(Findings, A_rewrite_that_Redis_begins_by_itself_is_only_a_note) {
         EXPECT_EQ(only().code, Code::not_durable);
         return report().is_fit();
     };
-    options.restart_quarantine.reset();
+    options.restart_quarantine = 0s;
     EXPECT_TRUE(is_fit_with("88", "67108865"));
     EXPECT_TRUE(is_fit_with("4000000000", "8000000000"));
     EXPECT_FALSE(is_fit_with("88", "67108864"));
@@ -428,7 +457,6 @@ TEST_F(Findings, An_old_cluster_gets_a_warning_if_it_has_or_needs_min_replicas) 
         "a 10.0.0.1:6379@16379 myself,master - 0 0 1 connected 0-99\n"
         "b 10.0.0.2:6379@16379 master - 0 0 2 connected 100-16383\n";
     nodes[0].endpoint = "redis+cluster://a/t";
-    nodes[0].replica_lag = 25s;
     options.restart_quarantine = 35s;
     const auto said = [&](const std::string& version, const std::string& members, bool has_setting) {
         nodes[0].server = "redis_version:" + version + "\r\n";
@@ -437,11 +465,9 @@ TEST_F(Findings, An_old_cluster_gets_a_warning_if_it_has_or_needs_min_replicas) 
         return to_string(report());
     };
     const auto names_versions = HasSubstr("6.0.17 and 6.2.7");
-    const auto trusts_setting =
-        testing::AllOf(HasSubstr("min-replicas-max-lag"), testing::Not(HasSubstr("only one shard")));
+    const auto trusts_setting = testing::Not(HasSubstr("only one shard"));
     EXPECT_THAT(said("6.2.6", one_shard, false), names_versions);
     EXPECT_THAT(said("6.2.6", one_shard, true), testing::AllOf(names_versions, HasSubstr("only one shard")));
-    EXPECT_THAT(said("6.2.6", one_shard, true), testing::Not(HasSubstr("min-replicas-max-lag")));
     EXPECT_THAT(said("6.2.6", two_shards, true), names_versions);
     EXPECT_THAT(said("6.2.6", two_shards, false), testing::Not(names_versions));
     EXPECT_THAT(said("6.2.7", one_shard, true), testing::AllOf(trusts_setting, testing::Not(names_versions)));
@@ -483,21 +509,21 @@ TEST(CheckTexts, are_printable_and_escaped) {
     report.nodes.push_back({"redis://b", false, {}, {}, {}, {}, {}});
     report.findings.push_back(
         {Severity::error, Code::writes_refused, 1, "redis://b", "a\xff\"b\n", "because", "this"});
-    EXPECT_EQ(
-        to_json(report),
-        R"({"fit":false,"worst":"error","nodes":[{"endpoint":"redis://a","has_answered":true,)"
-        R"("product":"Redis","version":"7\"\\\\x01\\x0a","latency_us":1234,"clock_offset_us":-5,)"
-        R"("clock_jump_us":null,)"
-        R"("master":null,"epoch":null,"slot":null,"quarantine_us":0},{"endpoint":"redis://b","has_answered":false,"product":"",)"
-        R"("version":"","latency_us":null,"clock_offset_us":null,"clock_jump_us":null,)"
-        R"("master":null,"epoch":null,"slot":null,"quarantine_us":0}],)"
-        R"("findings":[{"severity":"error","code":"writes_refused","node":1,)"
-        R"("endpoint":"redis://b","what":"a\\xff\"b\\x0a","why":"because","remedy":"this"}]})");
+    EXPECT_EQ(to_json(report),
+              R"({"fit":false,"worst":"error","nodes":[{"endpoint":"redis://a","has_answered":true,)"
+              R"("product":"Redis","version":"7\"\\\\x01\\x0a","latency_us":1234,"clock_offset_us":-5,)"
+              R"("clock_jump_us":null,)"
+              R"("master":null,"epoch":null,"slot":null,"quarantine_us":0,"whole_quarantine_us":0},)"
+              R"({"endpoint":"redis://b","has_answered":false,"product":"",)"
+              R"("version":"","latency_us":null,"clock_offset_us":null,"clock_jump_us":null,)"
+              R"("master":null,"epoch":null,"slot":null,"quarantine_us":0,"whole_quarantine_us":0}],)"
+              R"("findings":[{"severity":"error","code":"writes_refused","node":1,)"
+              R"("endpoint":"redis://b","what":"a\\xff\"b\\x0a","why":"because","remedy":"this"}]})");
     std::ostringstream out;
     out << report;
     EXPECT_EQ(out.str(),
               "not fit: writes_refused: redis://b: a\\xff\"b\\x0a\n"
-              "redis://a: Redis 7\"\\\\x01\\x0a, 1.23 ms, clock +0 ms from ours\n"
+              "redis://a: Redis 7\"\\\\x01\\x0a, 1.23 ms, clock +0 ms from ours, quarantine off\n"
               "redis://b: not usable, see below\n"
               "error writes_refused: redis://b: a\\xff\"b\\x0a\n  why: because\n  set: this\n");
     EXPECT_EQ(report.worst(), Severity::error);
@@ -536,7 +562,6 @@ TEST_F(Findings, A_server_that_closes_silently_may_require_tls) {
 TEST_F(Findings, Sentinels_with_and_without_tls_may_forget_locks) {
     for (const char* endpoint : {"redis+sentinel://s1:26379/m", "rediss+sentinel://s1:26379/m"}) {
         nodes[0].endpoint = endpoint;
-        options.restart_quarantine = 10s;
         EXPECT_EQ(only().code, Code::failover) << endpoint;
     }
 }

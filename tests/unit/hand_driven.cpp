@@ -20,10 +20,10 @@ HandDriven::StartedPtr<T> HandDriven::start(Task<T> task) {
     return started;
 }
 
-HandDriven::HandDriven(World& world, const Options& options)
+HandDriven::HandDriven(World& world, const Options& options, Begins begins)
     : world_{world},
       locker_{std::make_unique<ScriptedTransport>(world), detail::clock_of(world.clock), options} {
-    warm_up();
+    if (begins == Begins::warm) warm_up();
 }
 
 // Ends the renewals and background tasks that are in progress.
@@ -33,12 +33,12 @@ HandDriven::~HandDriven() {
     engine_.end_waits();
 }
 
-void HandDriven::pass(Nanoseconds time) {
+void HandDriven::pass(Nanoseconds time, Nanoseconds step) {
     const auto end = world_.clock.now() + time;
     do {
         static_cast<void>(locker_.renewer().run_due());
         engine_.take_turn();
-        world_.clock.advance(1ms);
+        world_.clock.advance(step);
     } while (world_.clock.now() < end);
     static_cast<void>(locker_.renewer().run_due());
     engine_.take_turn();

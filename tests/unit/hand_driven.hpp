@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
@@ -33,13 +34,18 @@ class HandDriven final {
     template <class T>
     using StartedPtr = std::unique_ptr<Started<T>>;
 
-    explicit HandDriven(World& world, const Options& options = plain_options());
+    // A cold client has not connected yet, and has made no attempt.
+    enum class Begins : std::uint8_t { warm, cold };
+
+    explicit HandDriven(World& world, const Options& options = plain_options(), Begins begins = Begins::warm);
     HandDriven(const HandDriven&) = delete;
     HandDriven& operator=(const HandDriven&) = delete;
     ~HandDriven();
 
-    // In steps of a millisecond: an event that is due within a step happens at its end.
-    void pass(Nanoseconds time);
+    [[nodiscard]] Locker& locker() noexcept { return locker_; }
+
+    // An event that is due within a step happens at its end.
+    void pass(Nanoseconds time, Nanoseconds step = 1ms);
 
     [[nodiscard]] StartedPtr<Result<LeasePtr>> start_lock(const std::string& name, const LockOptions& how);
     [[nodiscard]] StartedPtr<Result<LeasePtr>> start_lock_all(const std::vector<std::string>& names,

@@ -44,18 +44,16 @@ Inspection seen_in(World& world, const Options& options = plain_options()) {
 TEST(Inspection, R25_a_quarantined_node_does_not_count_as_available) {
     World world{3};
     for (std::size_t i = 0; i < 3; ++i) says(world[i], "", no_key);
-    for (std::size_t i = 0; i < 2; ++i) world[i]->info.uptime = 0s;
+    for (std::size_t i = 0; i < 2; ++i) world.flush(i);
     Options options = plain_options();
     options.restart_quarantine = 1h;
     auto locks = connect_to(world, options);
+    EXPECT_EQ(locks.try_lock("name", 10s).error(), errc::unreachable);
     const auto seen = locks.inspect("name").value();
     EXPECT_EQ(seen.state, State::undecided);
     EXPECT_EQ(seen.nodes[0].report.vote, Vote::quarantined);
-    EXPECT_NE(seen.nodes[0].report.detail.find("restarted"), std::string::npos);
+    EXPECT_NE(seen.nodes[0].report.detail.find("may have forgotten"), std::string::npos);
     EXPECT_EQ(seen.nodes[2].report.vote, Vote::granted);
-    const auto lock = locks.try_lock("name", 10s);
-    ASSERT_FALSE(lock);
-    EXPECT_EQ(lock.error(), errc::unreachable);
 
     world.clock.advance(*options.restart_quarantine + 1s);
     EXPECT_EQ(locks.inspect("name").value().state, State::available);
@@ -74,11 +72,13 @@ TEST(Inspection, R25_a_key_on_a_quarantined_node_counts_as_held) {
     World world{3};
     for (std::size_t i = 0; i < 3; ++i) {
         says(world[i], "0a1b2c3d", 5'000, 7);
-        world[i]->info.uptime = 0s;
+        world.flush(i);
     }
     Options options = plain_options();
     options.restart_quarantine = 1h;
-    const auto seen = seen_in(world, options);
+    auto locks = connect_to(world, options);
+    ASSERT_TRUE(locks.try_lock("name", 10s).error().quarantine_remaining());
+    const auto seen = locks.inspect("name").value();
     EXPECT_EQ(seen.state, State::held);
     EXPECT_EQ(seen.remaining, 5s);
     EXPECT_EQ(seen.nodes[0].report.vote, Vote::granted);

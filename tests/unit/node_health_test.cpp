@@ -213,7 +213,7 @@ TEST_F(NodeLog, R78_a_restart_ends_with_its_quarantine) {
     work_for(11s);
     EXPECT_THAT(warnings(),
                 ElementsAre(AllOf(HasSubstr("is down"), HasSubstr("fix: start the server")),
-                            HasSubstr("does not vote: it restarted"), HasSubstr("quarantine is over")));
+                            HasSubstr("does not vote: it has restarted"), HasSubstr("quarantine is over")));
 }
 
 TEST_F(NodeLog, R78_a_release_is_a_warning_if_it_is_refused_but_not_if_it_is_slow) {
@@ -248,18 +248,16 @@ TEST_F(NodeLog, R78_an_expiring_lock_gets_one_warning) {
     EXPECT_THAT(warnings(), testing::Contains(HasSubstr("renewal of 'name'")).Times(1));
 }
 
-TEST_F(NodeLog, an_idle_client_learns_how_to_avoid_its_quarantine) {
+TEST_F(NodeLog, R81_a_pause_says_how_tests_skip_it) {
     options.restart_quarantine = 10s;
     work_for(100ms);
-    for (const std::size_t i : {0U, 1U}) {
-        world.restart_empty(i);
-        world[i]->info.uptime = 1h;
-    }
-    world.clock.advance(1h);
+    for (const std::size_t i : {0U, 1U}) world.flush(i);
     for (const Resources& wanted : {Resources{"name"}, Resources{shared("name")}, one_of("pool", 2)}) {
         EXPECT_THAT(locks().lock(wanted, {.ttl = 10s, .wait = 1s}).error().message(),
-                    AllOf(HasSubstr("an idle client"), HasSubstr("LockOptions::wait")));
+                    AllOf(HasSubstr("flushed"), HasSubstr("LockOptions::wait")));
     }
+    EXPECT_THAT(warnings(),
+                testing::Contains(AllOf(HasSubstr("flushed"), HasSubstr("REDLOCK_QUARANTINE=0"))).Times(2));
 }
 
 }  // namespace

@@ -51,7 +51,7 @@ TEST(Scripts, R23_are_called_by_SHA_and_resent_in_place_if_unknown) {
 
 TEST(Scripts, R23_are_resent_after_a_restart_too) {
     World world{3};
-    auto locks = connected_to(world, Options{});
+    auto locks = connected_to(world, {.restart_quarantine = 0s});
     for (std::size_t i = 0; i < 3; ++i) world.restart_empty(i);
     const auto first = locks.try_lock("name", 10s);  // this call may be the one that finds out
     const auto lock = locks.try_lock("other", 10s);
@@ -200,48 +200,17 @@ TEST(Quorum, R24_two_uris_of_one_server_are_one_vote_in_extensions_too) {
     EXPECT_FALSE(lock->extend(20s));
 }
 
-// Young marks are excused if a quorum has them, because then no client may have kept marks before.
-TEST(Quarantine, R43_an_empty_spare_that_two_nodes_have_reached_is_no_quorum_of_young_marks) {
+TEST(Quarantine, R25_a_node_with_a_young_mark_gets_no_acquire) {
     Options options = plain_options();
     options.restart_quarantine = 30s;
     World world{3};
-    for (std::size_t i = 0; i < 3; ++i) {
-        world[i]->info.uptime = 2h;
-        world[i]->info.marked_for = i < 2 ? 0h : 1h;
-    }
-    world[1]->info.run_id = world[0]->info.run_id;
-    world[0]->connect_time = 1ms;  // so the second node logs in first, and then gives way
-    auto locks = connect_to(world, options);
-    static_cast<void>(locks.try_lock("first", 10s));
-    world.clock.advance(10ms);
-    static_cast<void>(locks.nodes());
-    const auto lock = locks.try_lock("name", 10s);
-    ASSERT_FALSE(lock);
-    EXPECT_EQ(lock.error().nodes()[0].vote, Vote::quarantined);
-}
-
-TEST(Quarantine, R43_nodes_that_have_never_logged_in_excuse_no_young_mark) {
-    Options options = plain_options();
-    options.restart_quarantine = 30s;
-    World world{3};
-    world[0]->info.uptime = 2h;
-    world[0]->info.marked_for = 0h;
-    for (const std::size_t i : {1U, 2U}) world.refuse(i);
-    auto locks = connect_to(world, options);
-    EXPECT_EQ(locks.nodes().front().state, NodeStatus::State::quarantined);
-}
-
-TEST(Quarantine, R25_a_node_that_restarted_a_short_while_ago_does_not_vote) {
-    Options options = plain_options();
-    options.restart_quarantine = 30s;
-    World world{3};
-    world[0]->info.uptime = 5s;
-    auto locks = connect_to(world, options);
+    world.flush(0);
+    auto locks = connected_to(world, options);
     const NodeReport report = report_of(locks, world, 0);
     EXPECT_EQ(report.vote, Vote::quarantined);
     EXPECT_FALSE(report.detail.empty());
     EXPECT_TRUE(world.handed_to(0, "acquire").empty()) << "a quarantined node must not be sent an acquire";
-    world.clock.advance(26s);
+    world.clock.advance(30s);
     EXPECT_EQ(report_of(locks, world, 0).vote, Vote::granted);
 }
 
@@ -253,30 +222,10 @@ TEST(Quarantine, R25_a_new_run_id_starts_a_full_quarantine_whatever_the_uptime) 
     world.restart_empty(0);
     world[0]->info.uptime = 365 * 24h;  // its wall clock jumped
     static_cast<void>(locks.try_lock("finds out", 10s));
-    world.clock.advance(1s);
     EXPECT_EQ(report_of(locks, world, 0).vote, Vote::quarantined);
-    world.clock.advance(28s);
+    world.clock.advance(29s);
     EXPECT_EQ(report_of(locks, world, 0).vote, Vote::quarantined);
     world.clock.advance(2s);
-    EXPECT_EQ(report_of(locks, world, 0).vote, Vote::granted);
-}
-
-TEST(Quarantine, R25_a_reconnect_does_not_shorten_it_whatever_uptime_says_then) {
-    Options options = plain_options();
-    options.restart_quarantine = 30s;
-    World world{3};
-    auto locks = connected_to(world, options);
-    world.restart_empty(0);
-    static_cast<void>(locks.try_lock("finds out", 10s));
-    world.clock.advance(1s);
-    world.cut(0);
-    world[0]->info.uptime = 28s;  // its wall clock was set
-    static_cast<void>(locks.try_lock("connects again", 10s));
-    world.clock.advance(5s);
-    EXPECT_EQ(report_of(locks, world, 0).vote, Vote::quarantined);
-    world.clock.advance(20s);
-    EXPECT_EQ(report_of(locks, world, 0).vote, Vote::quarantined);
-    world.clock.advance(10s);
     EXPECT_EQ(report_of(locks, world, 0).vote, Vote::granted);
 }
 
@@ -301,12 +250,13 @@ TEST(Quarantine, R25_it_still_takes_releases_and_extensions) {
     EXPECT_FALSE(world.get(0, "name"));
 }
 
-// A missing permission must not switch off a quarantine that the user asked for.
+// A missing permission must not switch off the quarantine.
 TEST(Quarantine, R25_a_node_that_denies_INFO_does_not_vote) {
     Options options = plain_options();
     options.restart_quarantine = 30s;
     World world{3};
     world[0]->info.run_id.clear();
+    world[0]->info.info_refusal = "NOPERM this user has no permissions to run the 'info' command";
     auto locks = connect_to(world, options);
     const NodeReport report = report_of(locks, world, 0);
     EXPECT_EQ(report.vote, Vote::quarantined);
@@ -314,21 +264,13 @@ TEST(Quarantine, R25_a_node_that_denies_INFO_does_not_vote) {
     EXPECT_TRUE(world.handed_to(0, "acquire").empty()) << "a quarantined node must not be sent an acquire";
     world.clock.advance(1h);
     EXPECT_EQ(report_of(locks, world, 0).vote, Vote::quarantined)
-        << "the quarantine must not end while the uptime is unknown";
-    world[0]->info.run_id = "known at last";
+        << "the quarantine must not end while INFO is refused";
+    world[0]->info.run_id = "known-at-last";
+    world[0]->info.info_refusal.clear();
     world.cut(0);
     static_cast<void>(locks.try_lock("finds out", 10s));
     world.clock.advance(1s);
     EXPECT_EQ(report_of(locks, world, 0).vote, Vote::granted);
-}
-
-TEST(Quarantine, R25_off_by_default) {
-    World world{3};
-    for (std::size_t i = 0; i < 3; ++i) world[i]->info.uptime = 0s;
-    world[1]->info.run_id.clear();
-    world[2]->info.run_id.clear();
-    auto locks = connect_to(world);
-    EXPECT_TRUE(locks.try_lock("name", 10s));
 }
 
 // The calls end immediately, so none of them waits to read the third node's answer. A Locker has no
@@ -338,7 +280,7 @@ TEST(Quarantine, R19_calls_that_fail_at_once_still_read_the_replies_of_other_nod
     options.restart_quarantine = 1h;
     options.backlog = 16;
     World world{3};
-    for (const std::size_t i : {1U, 2U}) world[i]->info.uptime = 0s;
+    for (const std::size_t i : {1U, 2U}) world.flush(i);
     detail::Locker<> locker{std::make_unique<ScriptedTransport>(world), detail::clock_of(world.clock),
                             options};
     // After a long pause, a call reads before it starts. After a short one, it reads when it ends.
@@ -354,20 +296,6 @@ TEST(Quarantine, R19_calls_that_fail_at_once_still_read_the_replies_of_other_nod
     }
 }
 
-// A server computes its uptime from truncated seconds, so the value may be up to one second too high.
-TEST(Quarantine, R25_one_second_is_subtracted_from_the_uptime) {
-    Options options = plain_options();
-    options.restart_quarantine = 3s;
-    World world{3};
-    for (std::size_t i = 0; i < 3; ++i) world[i]->info.uptime = 1s;  // it may have started just now
-    auto locks = connect_to(world, options);
-    ASSERT_FALSE(got(locks.try_lock("connects", 1s)));
-    world.clock.advance(2900ms);
-    EXPECT_FALSE(got(locks.try_lock("name", 1s)));
-    world.clock.advance(100ms);
-    EXPECT_TRUE(locks.try_lock("name", 1s));
-}
-
 // Otherwise two clients could hold the lock: this client's clock is slewed to run fast, and the holder's is
 // not.
 TEST(Quarantine, R25_ends_only_when_both_clocks_have_passed_it) {
@@ -378,49 +306,29 @@ TEST(Quarantine, R25_ends_only_when_both_clocks_have_passed_it) {
         [[nodiscard]] static std::int64_t wall_us() { return 0; }
     };
     const LeaseClock::time_point began{100s, 50s};
-    detail::Eligibility eligibility;
-    eligibility.on_up({.run_id = "a server"}, 10s, began);
+    detail::Eligibility eligibility{{.restart_quarantine = 10s}, ""};
+    eligibility.on_up({.run_id = "server"}, began);
+    eligibility.on_script({Vote::granted, "5000\n5000 server 0 -"}, began);
     EXPECT_TRUE(eligibility.quarantine(detail::ClockOf{Readings{{110s, 59s}}}));
     EXPECT_TRUE(eligibility.quarantine(detail::ClockOf{Readings{{109s, 60s}}}));
     EXPECT_FALSE(eligibility.quarantine(detail::ClockOf{Readings{{110s, 60s}}}));
 }
 
-// The server's clock was set back, or far forward, after the server started.
-TEST(Quarantine, R25_never_exceeds_the_configured_time_whatever_the_uptime) {
-    constexpr std::chrono::seconds wild[] = {-7200s, std::chrono::seconds::min()};
-    for (const std::chrono::seconds uptime : wild) {
-        Options options = plain_options();
-        options.restart_quarantine = 30s;
-        World world{3};
-        world[0]->info.uptime = uptime;
-        auto locks = connect_to(world, options);
-        EXPECT_EQ(report_of(locks, world, 0).vote, Vote::quarantined);
-        world.clock.advance(30s);
-        EXPECT_EQ(report_of(locks, world, 0).vote, Vote::granted);
-    }
-    Options options = plain_options();
-    options.restart_quarantine = 30s;
-    World world{3};
-    world[0]->info.uptime = std::chrono::seconds::max();
-    auto locks = connect_to(world, options);
-    EXPECT_EQ(report_of(locks, world, 0).vote, Vote::granted);
-}
-
-// Only the process matters. A clock change between two connections does not indicate a restart.
+// Only the mark matters.
 TEST(Quarantine, R25_a_connection_to_the_same_process_makes_it_neither_shorter_nor_longer) {
     for (const std::chrono::seconds uptime : {std::chrono::seconds{365 * 24h}, -3600s}) {
         Options options = plain_options();
         options.restart_quarantine = 30s;
         World world{3};
-        world[0]->info.uptime = 5s;
-        auto locks = connect_to(world, options);
+        world.flush(0);
+        auto locks = connected_to(world, options);
         ASSERT_EQ(report_of(locks, world, 0).vote, Vote::quarantined);
         world[0]->info.uptime = uptime;
         world.cut(0);
         static_cast<void>(locks.try_lock("finds out", 10s));
         world.clock.advance(1s);
         EXPECT_EQ(report_of(locks, world, 0).vote, Vote::quarantined);
-        world.clock.advance(26s);
+        world.clock.advance(28s);
         EXPECT_EQ(report_of(locks, world, 0).vote, Vote::granted);
     }
 }

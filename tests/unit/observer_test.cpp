@@ -211,8 +211,7 @@ TEST(Observer, R25_a_quarantine_is_reported_with_its_length) {
     Options options = plain_options();
     options.restart_quarantine = 1h;
     Observed one{options};
-    one.world[1]->info.uptime = 0s;
-    for (const std::size_t i : {0U, 2U}) one.world[i]->info.uptime = 24h;
+    one.world.flush(1);
     EXPECT_TRUE(got(one.locks->try_lock("a", 10s)));
     one.locks.reset();
     EXPECT_EQ(one.seen->count("quarantined 1 3600000"), 1U) << one.seen->text();
@@ -294,7 +293,7 @@ TEST(NodeStatuses, say_how_each_node_is_now) {
     World world{5};
     Options options = plain_options();
     options.restart_quarantine = 1h;
-    for (std::size_t i = 0; i < 5; ++i) world[i]->info.uptime = i == 3 ? 0s : std::chrono::seconds{24h};
+    world.flush(3);
     auto locks = connected_to(world, options);
     world.refuse(1);
     world.cut(1);

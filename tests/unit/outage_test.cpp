@@ -31,10 +31,10 @@ TEST(Outage, R55_counts_from_the_first_silence_or_from_the_start_of_the_call) {
         TimePoint now = zero;
         for (const char event : row.events) {
             now = now + 1s;
-            event == 's' ? outage.on_silence(now) : outage.on_answer();
+            event == 's' ? static_cast<void>(outage.on_failure(now, false)) : outage.on_answer();
         }
         EXPECT_EQ(outage.has_begun(), row.events.ends_with('s'));
-        EXPECT_EQ(outage.deadline_for(zero + row.began, row.accepted),
+        EXPECT_EQ(outage.deadline_for(zero + row.began, {.wait_unreachable = row.accepted}),
                   row.deadline ? std::optional{zero + *row.deadline} : std::nullopt);
     }
 }
@@ -45,9 +45,22 @@ TEST(Outage, R55_accepts_what_the_least_patient_waiter_does) {
     } steps[] = {{endless, max_duration}, {5s, 5s}, {9s, 5s}, {1s, 1s}};
     Outage outage;
     for (const auto& step : steps) {
-        outage.on_joined(step.joins);
+        outage.on_joined({.wait_unreachable = step.joins});
         EXPECT_EQ(outage.accepted(), step.accepted) << &step - steps;
     }
+}
+
+TEST(Outage, R81_a_pause_counts_for_wait_unreachable_but_is_no_silence) {
+    const TimePoint zero;
+    const LockOptions mutex{.inner = {.wait_in_silence = 1s}};
+    Outage outage;
+    EXPECT_TRUE(outage.on_failure(zero + 1s, /*is_pause=*/true));
+    EXPECT_FALSE(outage.deadline_for(zero, mutex));
+    EXPECT_TRUE(outage.on_failure(zero + 2s, /*is_pause=*/false));
+    EXPECT_EQ(outage.deadline_for(zero, mutex), zero + 3s);
+    EXPECT_FALSE(outage.on_failure(zero + 3s, /*is_pause=*/true));
+    EXPECT_FALSE(outage.deadline_for(zero, mutex));
+    EXPECT_EQ(outage.deadline_for(zero, {.wait_unreachable = 5s}), zero + 6s);
 }
 
 }  // namespace

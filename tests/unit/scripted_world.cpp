@@ -17,6 +17,19 @@
 #include <vector>
 
 namespace redlock::test {
+namespace {
+
+constexpr std::string_view mark_name = "redlock-since";
+
+// Returns an entry for Node::asked_of_mark, or an empty string if the request is about something else.
+std::string mark_question_in(const Request& request) {
+    if (request.size() < 2) return {};
+    if (request[0] == "INFO") return request[1];
+    if (request[0] == "GET" && request[1] == mark_name) return "GET";
+    return request[1] == detail::mark_text ? "script" : "";
+}
+
+}  // namespace
 
 Request words_of(std::string_view bytes) {
     std::vector<std::string_view> words;
@@ -57,6 +70,7 @@ World::World(std::size_t count) : nodes_(count), driver_{std::this_thread::get_i
         nodes_[i].info.run_id = std::string(39, 'r') + static_cast<char>('a' + i);
         nodes_[i].info.uptime = 24h;
         nodes_[i].redis.learn_scripts();  // as a login does
+        nodes_[i].redis.set_has_old_marks(true);
     }
 }
 
@@ -115,6 +129,12 @@ void World::restart_empty(std::size_t i) {
     nodes_.at(i).info.uptime = 0s;
 }
 
+void World::flush(std::size_t i) {
+    const std::lock_guard lock{mutex_};
+    nodes_.at(i).redis.set_has_old_marks(false);
+    nodes_.at(i).redis.store().forget_all();
+}
+
 bool World::is_connecting() const {
     const std::lock_guard lock{mutex_};
     return std::any_of(nodes_.begin(), nodes_.end(), [](const Node& n) { return n.is_connecting; });
@@ -157,7 +177,9 @@ std::size_t World::count_holding(const std::string& key) {
 std::size_t World::count_locks(std::size_t node) {
     const std::lock_guard lock{mutex_};
     const auto& entries = nodes_.at(node).redis.entries_at(wall_us_of(node));
-    const auto is_lock = [](const auto& pair) { return !detail::ModelStore::is_counter(pair.second); };
+    const auto is_lock = [](const auto& pair) {
+        return !detail::ModelStore::is_counter(pair.second) && pair.first != mark_name;
+    };
     return static_cast<std::size_t>(std::count_if(entries.begin(), entries.end(), is_lock));
 }
 
@@ -230,12 +252,15 @@ detail::Sent World::send(std::size_t i, std::string_view bytes) {
     Request request = words_of(bytes);
     const bool is_about_time = kind_of(request) == "TIME";  // sent occasionally, outside of rounds
     if (is_about_time) ++node.times_asked;
-    if (!is_about_time) handed_.push_back({i, clock.now(), polls_, request});
+    const std::string mark_question = mark_question_in(request);
+    if (!mark_question.empty()) node.asked_of_mark.push_back(mark_question);
+    const bool is_of_round = !is_about_time && mark_question.empty();
+    if (is_of_round) handed_.push_back({i, clock.now(), polls_, request});
     if (!node.is_broken) {
         Event event{Event::Kind::arrival, i, node.connection, std::move(request)};
         schedule(clock.now() + node.round_trip / 2, std::move(event));
     }
-    if (!is_about_time) clock.advance(cost_of_sending);
+    if (is_of_round) clock.advance(cost_of_sending);
     return detail::Sent::accepted;
 }
 
@@ -273,7 +298,8 @@ void World::arrive(Event event) {
         return;
     }
     std::optional<ModelReply> reply;
-    if (node.says && kind_of(event.request) != "TIME") reply = node.says(event.request);
+    const auto& says = mark_question_in(event.request).empty() ? node.says : node.says_of_mark;
+    if (says && kind_of(event.request) != "TIME") reply = says(event.request);
     if (node.hides_time && kind_of(event.request) == "TIME") {
         reply = ModelReply::error("NOPERM this user has no permissions to run the 'time' command");
     }
@@ -430,13 +456,19 @@ void ScriptedTransport::tell(const World::Event& event, detail::TransportEvents&
     events.on_reply(event.node, {reply.kind, reply.integer, reply.text, elements});
 }
 
-Options plain_options() {
+Options guarded_options() {
     Options options;
-    options.fencing = false;
     options.notify = false;
     options.owner.clear();
     options.observer = nullptr;
     options.watch_idle = false;
+    return options;
+}
+
+Options plain_options() {
+    Options options = guarded_options();
+    options.fencing = false;
+    options.restart_quarantine = 0ms;
     return options;
 }
 

@@ -107,7 +107,9 @@ class World {
         detail::NodeInfo info{};
         // Overrides the node's reply, unless it returns nullopt.
         std::function<std::optional<ModelReply>(const Request&)> says{};
-        detail::ModelRedis redis{};
+        // The same for the mark's script, its GET, and INFO. Those bypass says() and handed().
+        std::function<std::optional<ModelReply>(const Request&)> says_of_mark{};
+        detail::ModelRedis redis{};                // it has an old mark until it forgets
         std::chrono::microseconds clock_ahead{0};  // its keys expire by that clock
 
         // The World maintains the remaining fields.
@@ -117,7 +119,8 @@ class World {
         std::size_t drops = 0;
         Nanoseconds silence_limit{0};  // the last that the client has asked for
         bool hides_time = false;
-        std::size_t times_asked = 0;  // TIME requests; they bypass handed() and says()
+        std::size_t times_asked = 0;               // TIME requests; they bypass handed() and says()
+        std::vector<std::string> asked_of_mark{};  // "script", "GET", or a section of INFO
         std::string why = "connection refused";
         detail::Cause cause = detail::Cause::other;
         ManualClock::time_point retry_at{};
@@ -171,6 +174,8 @@ class World {
     void cut(std::size_t i, OnTheirWay fate = OnTheirWay::vanish);
     // Restarts the node as a new process without keys.
     void restart_empty(std::size_t i);
+    // Deletes all keys, and the mark. Before the first connection, that makes the node a new server.
+    void flush(std::size_t i);
 
     // ---- inspection --------------------------------------------------------------------------------
 
@@ -181,7 +186,7 @@ class World {
     void forget_handed();
     [[nodiscard]] std::optional<std::string> get(std::size_t node, const std::string& key);
     [[nodiscard]] std::size_t count_holding(const std::string& key);
-    // Returns the number of keys, without the fencing counters.
+    // Returns the number of keys, without the fencing counters and the mark.
     [[nodiscard]] std::size_t count_locks(std::size_t node);
     // Runs a command now, as another client would. It bypasses says() and handed().
     ModelReply execute(std::size_t node, const Request& request);
@@ -304,8 +309,11 @@ extern template class redlock::BasicMutex<redlock::test::ScriptedTransport, redl
 
 namespace redlock::test {
 
-// Turns off fencing, the owner, the log and the idle watch, whose thread cannot move the time. Waiters rely
-// on delays alone, since nothing is published here.
+// Turns off the owner, the log and the idle watch, whose thread cannot move the time. Waiters rely on delays
+// alone, since nothing is published here.
+[[nodiscard]] Options guarded_options();
+
+// Also turns off fencing and the quarantine.
 [[nodiscard]] Options plain_options();
 
 [[nodiscard]] ScriptedRedlock connect_to(World& world, const Options& options = plain_options());

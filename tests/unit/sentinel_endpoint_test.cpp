@@ -206,26 +206,11 @@ TEST(SentinelEndpoint, two_uris_are_the_same_node_if_they_share_the_master_name_
         std::string::npos);
 }
 
-// R25: the user has to state what a failover may cost.
-TEST(SentinelEndpoint, R25_a_sentinel_node_requires_a_quarantine_or_an_explicit_zero) {
+TEST(SentinelEndpoint, R25_a_sentinel_node_needs_no_setting) {
     const std::string nodes = "redis://a,redis+sentinel://u:hunter2@s1,s2/m,redis://b";
-    try {
-        const Redlock locks{nodes, Options{}};
-        ADD_FAILURE();
-    } catch (const std::invalid_argument& error) {
-        const std::string complaint = error.what();
-        for (const char* part : {"Options::restart_quarantine", "redis+sentinel://s1:26379,s2:26379/m",
-                                 "failover", "set 0 explicitly"}) {
-            EXPECT_NE(complaint.find(part), std::string::npos) << complaint;
-        }
-        EXPECT_EQ(complaint.find("hunter2"), std::string::npos) << complaint;
-    }
-    EXPECT_THROW(Redlock{nodes}, std::invalid_argument);
-    EXPECT_THROW((Redlock{{"redis+sentinel://s1/m", "redis://b"}}), std::invalid_argument);
+    EXPECT_EQ(detail::quarantine_of(Redlock{nodes}.options()), 30s);
     EXPECT_NO_THROW((Redlock{nodes, {.restart_quarantine = 0ms}}));
-    EXPECT_NO_THROW((Redlock{nodes, {.restart_quarantine = 2s}}));
     EXPECT_THROW((Redlock{nodes, {.restart_quarantine = -1ms}}), std::invalid_argument);
-    EXPECT_NO_THROW(Redlock{"redis://a,redis://b"});
 }
 
 }  // namespace

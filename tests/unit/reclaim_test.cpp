@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: Apache-2.0
+// How a holder puts back a lock that the nodes have forgotten (R80), on in-memory nodes.
+#include <gtest/gtest.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "redlock/detail/records/will_entry.hpp"
+#include "support/eventually.hpp"
+#include "unit/forgetful.hpp"
+
+namespace redlock::test {
+namespace {
+
+struct RaisedWill final : detail::WillWriter {
+    [[nodiscard]] Refusal add(SlotId& /*id*/, const detail::LockSpec& /*spec*/, const Token& /*token*/,
+                              std::span<const std::int64_t> /*fences*/) noexcept override {
+        return std::nullopt;
+    }
+    void raise(const SlotId& /*id*/, std::int64_t ceiling) noexcept override { number = ceiling; }
+    void erase(SlotId& /*id*/) noexcept override {}
+    void save() noexcept override {}
+    void abandon() noexcept override {}
+
+    std::int64_t number = 0;
+};
+
+template <std::size_t NodeCount>
+struct Reclaiming : Forgetful<NodeCount> {
+    void set_counter(std::int64_t value) {
+        this->world.put(0, detail::fence_key("name"), std::to_string(value), 1h);
+    }
+
+    const HandDriven::LeasePtr lease = this->client.lock("name", {.ttl = 10s});
+    const std::string token{lease->grant->token.str()};
+    const std::int64_t fence = lease->grant->fences()[0];
+};
+
+using Reclaim = Reclaiming<1>;
+using ReclaimOnThree = Reclaiming<3>;
+
+TEST_F(Reclaim, R80_survives_a_flush_and_keeps_the_fencing_token) {
+    world.flush(0);
+    ASSERT_TRUE(extend(lease, 20s));
+    EXPECT_GT(owned_for(lease), 19s);
+    EXPECT_EQ(world.get(0, "name"), token);
+    EXPECT_EQ(world.get(0, detail::fence_key("name")), std::to_string(fence));
+    EXPECT_TRUE(eventually(patience, [&] { return events->reclaims == 1; }));
+}
+
+TEST_F(Reclaim, R80_a_renewed_lock_survives_a_restart_and_its_whole_pause) {
+    lease->renewal = {10s, lease->acquired_at + 1h};
+    client.keep(lease);
+    world.restart_empty(0);
+    client.pass(40s, 10ms);
+    EXPECT_GT(owned_for(lease), 0s);
+    EXPECT_EQ(world.get(0, "name"), token);
+    EXPECT_EQ(events->other_losses, 0);
+}
+
+TEST_F(Reclaim, R80_survives_an_eviction_of_the_key_alone) {
+    world[0]->redis.history.may_evict = true;
+    world.clock.advance(1s);
+    ASSERT_TRUE(attempt());
+    for (int i = 0; i < 2; ++i) {
+        world.erase(0, "name");
+        ++world[0]->redis.history.evictions;
+        EXPECT_TRUE(extend(lease));
+    }
+}
+
+TEST_F(ReclaimOnThree, R80_survives_a_flush_of_two) {
+    for (const std::size_t i : {0U, 1U}) world.flush(i);
+    ASSERT_TRUE(extend(lease));
+    EXPECT_EQ(world.count_holding("name"), 3U);
+}
+
+TEST_F(ReclaimOnThree, R80_restores_nothing_on_a_node_that_has_not_forgotten) {
+    world.flush(0);
+    for (const std::size_t i : {1U, 2U}) world.erase(i, "name");
+    EXPECT_EQ(extend(lease).error(), errc::lost);
+    EXPECT_TRUE(world.handed_to(1, "restore").empty());
+    EXPECT_FALSE(unlock(lease));
+    EXPECT_EQ(world.count_holding("name"), 0U);
+}
+
+TEST_F(Reclaim, R80_outlasts_the_key_and_the_counter_of_an_attempt_that_did_not_count) {
+    world.flush(0);
+    world.put(0, "name", "rival", 50ms);
+    set_counter(fence + 1000);
+    ASSERT_TRUE(extend(lease));
+    EXPECT_EQ(world.get(0, "name"), token);
+    EXPECT_EQ(lease->grant->fences()[0], fence);
+    EXPECT_EQ(lease->grant->ceiling.confirmed(), fence + 1000);
+}
+
+TEST_F(Reclaim, R80_the_will_gets_the_lifted_number_only_after_a_yes) {
+    const auto will = detail::make_ref<RaisedWill>();
+    ASSERT_FALSE(lease->grant->will.write(will, *lease->spec, lease->grant->token, {}));
+    world.flush(0);
+    set_counter(fence + 1000);
+    world[0]->says = [has_restored = false](const Request& request) mutable -> std::optional<ModelReply> {
+        has_restored = has_restored || kind_of(request) == "restore";
+        if (!has_restored || kind_of(request) != "extend") return std::nullopt;
+        return ModelReply::error("BUSY with a script");
+    };
+    EXPECT_EQ(extend(lease).error(), errc::unknown);
+    ASSERT_EQ(lease->grant->ceiling.lifted(), fence + 1000);
+    EXPECT_EQ(will->number, 0);
+    world[0]->says = nullptr;
+    EXPECT_TRUE(extend(lease));
+    EXPECT_EQ(will->number, fence + 1000);
+}
+
+TEST_F(Reclaim, R80_never_overwrites_a_key_and_gives_up_after_half_a_second) {
+    world.flush(0);
+    world.put(0, "name", "rival");
+    const auto began = world.clock.now();
+    EXPECT_EQ(extend(lease).error(), errc::lost);
+    EXPECT_GE(world.clock.now() - began, 500ms);
+    EXPECT_LT(world.clock.now() - began, 700ms);
+    EXPECT_EQ(owned_for(lease), 0s);
+    EXPECT_EQ(world.get(0, "name"), "rival");
+}
+
+TEST_F(Reclaim, R80_a_deleted_key_stays_deleted_even_in_a_pause) {
+    world.flush(0);
+    ASSERT_TRUE(extend(lease));
+    ASSERT_TRUE(extend(lease));  // on this clock, the first yes has the same time as the loss
+    world.erase(0, "name");
+    EXPECT_EQ(extend(lease).error(), errc::lost);
+    EXPECT_FALSE(world.get(0, "name"));
+}
+
+// The renewals of a lease in doubt go on, but a rival may have come and gone.
+TEST_F(Reclaim, R80_restores_nothing_after_the_pause) {
+    ASSERT_TRUE(extend(lease, 1h));
+    world.flush(0);
+    put_mark(0, 0s);
+    world.clock.advance(31s);
+    ASSERT_TRUE(attempt());
+    client.pass(100ms);
+    EXPECT_TRUE(lease->was_revoked());
+    EXPECT_FALSE(world.get(0, "name"));
+}
+
+TEST_F(Reclaim, R80_covers_readers_and_permits) {
+    const LeasePtr reader = client.read("book", {.ttl = 10s});
+    const LeasePtr permit = result_of(client.start_lock_all({"pool"}, {.ttl = 10s}, 3)).value();
+    world.flush(0);
+    EXPECT_TRUE(extend(reader));
+    EXPECT_TRUE(extend(permit));
+    EXPECT_TRUE(world.get(0, "book"));
+    EXPECT_TRUE(eventually(patience, [&] { return events->reclaims == 2; }));
+}
+
+TEST_F(Reclaim, R80_a_release_succeeds_after_a_flush) {
+    world.flush(0);
+    EXPECT_TRUE(unlock(lease));
+}
+
+TEST_F(Reclaim, R80_a_release_still_reports_a_deleted_key) {
+    world.erase(0, "name");
+    EXPECT_EQ(unlock(lease).error(), errc::lost);
+}
+
+}  // namespace
+}  // namespace redlock::test
