@@ -6,6 +6,7 @@
 #   tests/packages/use.sh DIR
 set -euxo pipefail
 
+old_mark=$(realpath -- "$(dirname -- "${BASH_SOURCE[0]}")/../support/old_mark.sh")
 cd -- "$1"
 export DEBIAN_FRONTEND=noninteractive
 apt-get update -q
@@ -45,10 +46,7 @@ cc -static /tmp/app.c $(pkg-config --static --cflags --libs redlock-c) -o /tmp/a
 
 redis-server --port 0 --unixsocket /tmp/node.sock --save '' --daemonize yes --pidfile /tmp/node.pid
 trap 'kill "$(cat /tmp/node.pid)"' EXIT
-for _ in $(seq 200); do
-    [[ ! -S /tmp/node.sock ]] || break
-    sleep 0.05
-done
+"$old_mark" -s /tmp/node.sock
 for app in app app_c app_static; do "/tmp/$app" | grep -x mine; done
 # shellcheck disable=SC2016  # for the inner shell to expand
 REDLOCK_NODES=unix:///tmp/node.sock redlock run a sh -c 'echo "token $REDLOCK_FENCING_TOKEN"' | grep -E '^token [1-9]'

@@ -98,7 +98,8 @@ check_readme() {
     local port
     port=$(python3 -c 'import socket; print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])')
     sed "s/:6379/:$port/" examples/hello.cpp >"$folder/root/redlock/app.cpp"
-    in_root "$folder/root" bash -c "cd /redlock; $(readme_commands 'Your first lock' | sed "s/^redis-server/& --port $port/")"
+    in_root "$folder/root" bash -c "cd /redlock; export REDLOCK_QUARANTINE=0
+        $(readme_commands 'Your first lock' | sed "s/^redis-server/& --port $port/")"
     in_root "$folder/root" bash -c "cd /redlock; $(readme_commands Install)"
     in_root "$folder/root" /usr/local/bin/redlock --version
 }

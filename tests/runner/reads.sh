@@ -51,8 +51,8 @@ declare -A reads=(
     [runner]='tests/runner tests/network/run.sh tests/integration/short_set.txt tools/*.sh tools/packages.txt'
     [model]='!*.md tests/model'
     [packages]="$installed CHANGELOG.md packaging tools tests/packages tests/consumer/project
-        tests/compat/release_0_7_c.c tests/compat/with_node.sh tests/runner/search.sh"
-    [bare]="$installed packaging tools tests/packages tests/roots"
+        tests/compat/release_0_7_c.c tests/compat/with_node.sh tests/support/old_mark.sh tests/runner/search.sh"
+    [bare]="$installed packaging tools tests/packages tests/roots tests/support/old_mark.sh"
     [opentelemetry]="$(folders_of opentelemetry consumer) $versions tests/docs/blocks.py
         tests/compat/release_* tests/compat/with_node.sh docs/operate/monitoring.md examples/testing *.clang-tidy tests/tidy.py"
     [libcxx]="$(folders_of unit async testing) $short_set $platform"

@@ -5,6 +5,7 @@
 directory=$(mktemp -d /tmp/redlock.XXXXXX)
 pids=()
 server_options=() # for start_servers
+old_mark=$(realpath -- "$(dirname -- "${BASH_SOURCE[0]}")/old_mark.sh")
 clean_up() {
     exec 2>/dev/null # silences the shell's report of each killed process
     [[ ${#pids[@]} -eq 0 ]] || kill -KILL "${pids[@]}" || true
@@ -30,8 +31,8 @@ await() {
     fail "$what"
 }
 
-# start_servers <name>...: each listens on $directory/<name>.sock. $REDIS_SERVER overrides the binary.
-start_servers() {
+# start_new_servers <name>...: each listens on $directory/<name>.sock. $REDIS_SERVER overrides the binary.
+start_new_servers() {
     local server node
     server=${REDIS_SERVER:-$(command -v redis-server || command -v valkey-server)}
     for node in "$@"; do
@@ -40,6 +41,19 @@ start_servers() {
         pids+=("$!")
     done
     for node in "$@"; do await 'a server did not start' test -S "$directory/$node.sock"; done
+}
+
+# start_servers <name>...: the same, with an old mark, so that the first lock begins no quarantine.
+start_servers() {
+    start_new_servers "$@"
+    write_old_marks "$@"
+}
+
+# write_old_marks [--key <key>] <name>...
+write_old_marks() {
+    local node key=()
+    if [[ $1 == --key ]]; then key=("$1" "$2") && shift 2; fi
+    for node in "$@"; do "$old_mark" "${key[@]}" -s "$directory/$node.sock" || fail "$node takes no mark"; done
 }
 
 # uris_of <name>...: prints the servers as a list of nodes.

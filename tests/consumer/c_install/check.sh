@@ -57,6 +57,7 @@ run() {
         fail "$1 is not linked with the $2 library"
     for nodes in "$(uris_of a)" "$(uris_of a b c)"; do
         for node in a b c; do query $node FLUSHALL >/dev/null; done
+        write_old_marks a b c
         "${launcher[@]}" "./$1" nodes "$nodes" || fail "$1 has failed on $nodes"
     done
 }
