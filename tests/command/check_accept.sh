@@ -8,7 +8,8 @@ source "$(dirname -- "${BASH_SOURCE[0]}")/parts.sh"
 # shellcheck source=tests/command/reports.sh
 source "$(dirname -- "${BASH_SOURCE[0]}")/reports.sh"
 
-export REDLOCK_NODES=unix://$directory/node1.sock
+# With a quarantine, a replica and the lack of an append-only file are no warnings.
+export REDLOCK_NODES=unix://$directory/node1.sock REDLOCK_QUARANTINE=0
 severities="{f['code']: f['severity'] for f in j['findings']}"
 
 # redis-cli replicates over a socket, which a server cannot.
@@ -49,7 +50,7 @@ lists_pass_as_people_type_them() {
 
 no_error_is_accepted() {
     local code
-    for code in evicts unreachable quarantined; do
+    for code in evicts unreachable quarantined several_servers; do
         expect_output 3 check --accept "replicated,$code"
         said "^UNKNOWN: --accept: $code is never a warning"
     done

@@ -82,7 +82,7 @@ expect_durable() {
     query "$node" set written-last 1 >/dev/null
     crash_and_start
     [[ $(query "$node" dbsize) -eq $(($1 + 1)) ]] || fail "$node: $(query "$node" dbsize) keys are left"
-    "$redlock" --nodes "unix://$directory/$node.sock" --node-timeout 10s check >out.log || fail "$node: check does not pass"
+    "$redlock" --nodes "unix://$directory/$node.sock" --node-timeout 10s --quarantine 0 check >out.log || fail "$node: check does not pass"
 }
 
 last_backup() { printf '%s\n' backup*.rdb | tail -n 1; }

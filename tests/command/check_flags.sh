@@ -21,8 +21,7 @@ for subcommand in inspect 'watch --count 1'; do
 done
 expect 0 'end in .prom' -v run --metrics-file "$directory/job.txt" a true
 expect 0 '' run -e -o --close a true
-expect 0 'longer than the quarantine of 1 ms, .* raise --quarantine' run --quarantine 1ms a true
-expect 0 'longer than the quarantine of 1000 ms' run --quarantine 1s --ttl 1s --hold 1m held true
+expect 0 'quarantine 1.0 s$' --quarantine 1ms check
 expect 0 "acquired 'a'" -v run a true
 expect 0 "unlocked 'a'" -v run a true
 

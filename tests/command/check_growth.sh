@@ -20,7 +20,7 @@ another_list() {
     expect_json 2 "j['findings'][0]['code'] == 'other_list' and 'redlock-command@' in j['findings'][0]['what']" \
         --nodes "$other" check --json
     expect 0 'another list of 3 nodes.* can grant the same lock now' --nodes "$other" run other true
-    expect 1 '^WARNING: 3 of 3' --nodes "$other" --meta-prefix other- check
+    expect 0 '^OK: 3 of 3' --nodes "$other" --meta-prefix other- check
     expect 0 '^job ' list --all
     never_said redlock-lists
     kill "$wrapper"
@@ -39,21 +39,20 @@ start_cluster() {
     on 5 cluster addslots {0..16383}
     await 'the cluster does not come up' is_cluster_up
 }
-can_vote() { [[ $("$redlock" "$@" check) == *'1 of 1 nodes can vote'* ]]; }
 is_cluster_up() { ask 5 cluster info | grep -q cluster_state:ok; }
 
 cluster() {
     local port
     start_cluster
-    local flags=(--nodes "[redis+cluster://127.0.0.1:$port/{t}]" --quarantine 2)
-    expect 3 '--quarantine must be set' --nodes "redis+cluster://127.0.0.1:$port/t" check
+    local flags=(--nodes "[redis+cluster://127.0.0.1:$port/{t}]")
+    expect 2 ', quarantine 53.5 s,' "${flags[@]}" check
     expect 0 "quarantined at 127.0.0.1:$port, slot 15891, epoch 0" "${flags[@]}" watch --count 1
+    write_old_marks --key '{t}:redlock-epoch' node5
     expect 0 '' "${flags[@]}" run --ttl 1 '{t}job' true
-    await 'the quarantine does not end' can_vote "${flags[@]}"
-    expect_json 1 "j['nodes'][0]['slot'] == 15891 and j['voters'] == 1" "${flags[@]}" check --json
+    expect_json 0 "j['nodes'][0]['slot'] == 15891 and j['voters'] == 1" "${flags[@]}" check --json
     expect 2 '^CRITICAL: 0 of 3 shards are OK; t-0: 0 of 1 nodes' "${flags[@]}" check --shards 3
     expect 2 ' of 10 shards are OK' "${flags[@]}" check --shards 010
-    [[ $(ask 5 get '{t-2}:redlock-since') == since* ]] || fail 'the last shard was not checked'
+    [[ $(ask 5 get '{t-2}:redlock-epoch') == [1-9]* ]] || fail 'the last shard was not checked'
     expect 3 'only a redis\+cluster:// URI has a tag' check --shards 3
     expect 0 'only names with the tag of the URIs' "${flags[@]}" list '{t-1}*'
     for subcommand in 'run job true' 'inspect job' 'watch job' 'break job'; do

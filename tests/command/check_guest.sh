@@ -56,7 +56,7 @@ set_up() {
     on_master zadd app:ranks 1 a
     on_master xadd app:stream 1-1 field value
     server_options=(--replicaof 127.0.0.1 "$port" --dbfilename replica.rdb)
-    start_servers replica
+    start_new_servers replica
     neighbour subscriber.out 'subscribe news'
     neighbour listener.out 'psubscribe *'
     neighbour worker.out 'blpop app:jobs 0'
@@ -76,8 +76,8 @@ use() {
 
 subcommands() {
     local name
-    use 1 check
-    use 1 check locks/job
+    use 0 check
+    use 0 check locks/job
     use 0 run --also locks/other --ttl 10m --hold 10m locks/job -- true
     use 0 run --shared locks/read -- "$redlock" run --shared locks/read -- true
     use 0 run --permits 2 locks/permit -- true
@@ -89,7 +89,7 @@ subcommands() {
     use 0 watch --count 1 locks/job app:text app:hash
     use 0 break --yes --node-timeout 200ms locks/job
     for name in app:text app:hash; do
-        use 1 check "$name"
+        use 0 check "$name"
         use 1 run --nonblock "$name" -- true
         use 1 break --yes "$name"
     done
@@ -101,10 +101,10 @@ subcommands() {
         fail 'this test must run every subcommand'
 }
 
-# A client that reconnects kills its previous connection. With a quarantine, it writes the node's mark too.
+# A client that reconnects kills its previous connection.
 reconnection() {
     local id
-    start waiter.out run --quarantine 1ms locks/other -- true
+    start waiter.out run locks/other -- true
     await 'it does not wait' shows 1 exists '{locks/other}:redlock-queue'
     id=$(query master client list | sed -n 's/^id=\([0-9]*\) .* name=redlock[^ ]* .* flags=U .*/\1/p')
     on_master client kill type normal id "$id"
@@ -143,5 +143,5 @@ await 'the replica has other data' is_as_on_master replica
 kill -TERM "$master"
 await 'the master does not stop' has_ended "$master"
 server_options=(--appendonly yes)
-start_servers master
+start_new_servers master
 await 'the append-only file has other data' is_as_on_master master

@@ -13,7 +13,7 @@ lists() { expect_json 0 "j['complete'] and [lock['name'] for lock in j['locks']]
 
 lists '[]'
 expect 0 '^job +held +[^ ]+:[0-9]+ +[23] of 3 +[0-9.]+ s +[0-9]+s$' run job "$redlock" list
-everywhere flushall
+empty_nodes
 
 # Locks of every form, among other data.
 plant orders/1 app1:1
@@ -59,7 +59,7 @@ expect 125 '^orders/1 +undecided +1 of 3' --nodes "$no_quorum" list
 
 # fill <count> <length of a name>
 fill() {
-    everywhere flushall
+    empty_nodes
     everywhere eval "for i = 1, $1 do redis.call('SET', string.rep('n', $2) .. i, 'app:1:$random', 'EX', 600) end" 0
 }
 fill 20 65000

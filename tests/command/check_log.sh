@@ -28,7 +28,8 @@ healthy_run_is_silent() {
         done
         configure_all maxmemory 1gb
     done
-    expect 0 'may grant a lock twice: .*evict' -v run a sleep 0.2
+    is_silent --quarantine 0 run a sleep 0.2
+    expect 0 'may grant a lock twice: .*evict' --quarantine 0 -v run a sleep 0.2
 }
 
 # The last case leaves another list on the nodes.

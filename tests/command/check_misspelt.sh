@@ -18,18 +18,18 @@ note_names_the_right_variable() {
         NODE:NODES NDOES:NODES NODE_LIST:NODES NODE_FILE:NODES_FILE PASSWD:PASSWORD PASS:PASSWORD PASSWD_FILE:PASSWORD_FILE \
         FENCETTL:FENCE_TTL FENCING_TTL:FENCE_TTL USERNAME:USER TLS_CA:CA CA_FILE:CA KEYFILE:KEY _NODES:NODES \
         SENTINEL_PASS:SENTINEL_PASSWORD SENTINELS_PASSWORD_FILE:SENTINEL_PASSWORD_FILE quarantine:QUARANTINE 'NODES :NODES'; do
-        with "REDLOCK_${pair%:*}=hunter2" expect_output 1 check
+        with "REDLOCK_${pair%:*}=hunter2" expect_output 0 check
         said "^note unknown_variable: 'REDLOCK_${pair%:*}' is set, but redlock reads REDLOCK_${pair#*:}\$"
         never_said hunter2
     done
-    with redlock_nodes=a expect_output 1 check
+    with redlock_nodes=a expect_output 0 check
     said "'redlock_nodes' is set"
 }
 
 note_names_a_part_of_the_uri() {
     local name
     for name in DB DATABASE REDIS_DB HOST TLS; do
-        with "REDLOCK_$name=hunter2" expect_output 1 check
+        with "REDLOCK_$name=hunter2" expect_output 0 check
         said "^note unknown_variable: 'REDLOCK_$name' is set, but redlock reads .* from the URIs\$"
         said 'redis://HOST/DB'
         never_said hunter2
@@ -39,7 +39,7 @@ note_names_a_part_of_the_uri() {
 note_changes_no_status() {
     local -x REDLOCK_QUARANTAINE=1h
     expect_json 0 "j['fit'] and ('note', 'unknown_variable', None) in [(f['severity'], f['code'], f['node']) for f in j['findings']]" \
-        check --json --accept not_durable
+        check --json
 }
 
 note_appears_without_nodes() {
@@ -51,9 +51,9 @@ note_appears_without_nodes() {
 }
 
 name_is_printable_and_has_no_value() {
-    with $'REDLOCK_NODES\e\xff=a' expect_output 1 check
+    with $'REDLOCK_NODES\e\xff=a' expect_output 0 check
     said 'REDLOCK_NODES\\x1b\\xff'
-    with 'REDLOCK_PASSWORD: hunter2==' expect_output 1 check
+    with 'REDLOCK_PASSWORD: hunter2==' expect_output 0 check
     never_said hunter2
 }
 
@@ -64,7 +64,7 @@ others_go_unmentioned() {
         CACHE NODE_NAME NODE_TIMEOUT TTL; do
         local -x "REDLOCK_$name=1"
     done
-    REDLOCK_NODE='' REDLOCK_FENCE_TTL=1h REDIS_PASSWORD=a expect_output 1 check
+    REDLOCK_NODE='' REDLOCK_FENCE_TTL=1h REDIS_PASSWORD=a expect_output 0 check
     never_said unknown_variable
 }
 

@@ -15,15 +15,12 @@ while True:
     with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)), socket.create_server(("127.0.0.1", port + 10000)):
         break
 print(port)')
-export REDLOCK_NODES=redis+cluster://127.0.0.1:$port/locks REDLOCK_QUARANTINE=2s
+export REDLOCK_NODES=redis+cluster://127.0.0.1:$port/locks REDLOCK_QUARANTINE=1s
 
 shows() { grep -qE -e "$1" <<<"$(query master "${@:2}")"; }
-runs_at_once() { expect 0 '' run --nonblock --ttl 1s '{locks}report' true; }
-runs_after_a_quarantine() {
-    expect 125 quarantined run --nonblock --ttl 1s '{locks}report' true
-    expect 0 '' run --wait 20s --ttl 1s '{locks}report' true
-    # A new process reads the mark's age in whole seconds, so its quarantine can end a little later.
-    await 'the quarantine does not end' "$redlock" run --nonblock --ttl 1s '{locks}report' true
+runs_at_once() {
+    expect 0 '' run --nonblock --ttl 1s '{locks}report' true
+    [[ ! -s out ]] || fail "it says: $(cat out)"
 }
 
 old_code_is_excluded_only_after_it_has_taken_the_tag() {
@@ -44,19 +41,20 @@ bgsave_starts_no_quarantine() {
     runs_at_once
 }
 
-a_copy_over_the_network_starts_a_quarantine_and_so_does_the_end_of_its_backlog() {
+a_copy_over_the_network_starts_no_quarantine_nor_does_the_end_of_its_backlog() {
     query master --rdb backup.rdb
-    runs_after_a_quarantine
+    runs_at_once
     query master config set repl-backlog-ttl 1
     await 'the backlog does not end' shows repl_backlog_active:0 info replication
-    runs_after_a_quarantine
+    runs_at_once
 }
 
-server_options=(--bind 127.0.0.1 --port "$port" --cluster-enabled yes --cluster-announce-ip 127.0.0.1 --repl-diskless-sync no)
-start_servers master
+server_options=(--bind 127.0.0.1 --port "$port" --cluster-enabled yes --cluster-announce-ip 127.0.0.1 --repl-diskless-sync no
+    --cluster-node-timeout 500)
+start_new_servers master
 query master cluster addslots {0..16383}
 await 'the cluster does not start' shows cluster_state:ok cluster info
-runs_after_a_quarantine
+expect 0 'it is new, .* its quarantine lasts' run --nonblock --ttl 1s '{locks}report' true
 
 run_cases old_code_is_excluded_only_after_it_has_taken_the_tag bgsave_starts_no_quarantine \
-    a_copy_over_the_network_starts_a_quarantine_and_so_does_the_end_of_its_backlog
+    a_copy_over_the_network_starts_no_quarantine_nor_does_the_end_of_its_backlog

@@ -21,7 +21,9 @@ each_says() {
 }
 
 each_says 'No such file' --nodes "unix://$directory/none.sock"
+begin_quarantine
 each_says 'quarantined' --quarantine 1h
+write_old_marks node1
 configure 1 maxmemory 1
 each_says 'raise maxmemory'
 configure 1 maxmemory 0

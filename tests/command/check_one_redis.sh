@@ -6,14 +6,12 @@ set -euo pipefail
 # shellcheck source=tests/command/parts.sh
 source "$(dirname -- "${BASH_SOURCE[0]}")/parts.sh"
 cd "$directory"
+# A restart on a busy machine must fit into a third of the quarantine.
 export REDLOCK_NODES="unix://$directory/node1.sock?db=3" REDLOCK_QUARANTINE=3s
-
-# A new process reads the server's age in whole seconds, so its quarantine can end a little later than a waiter's.
-await_new_processes() { await 'the quarantine does not end' "$redlock" run --nonblock --ttl 3s other true; }
 
 # hold <resource>: starts a job that runs until the file <resource>.done exists.
 hold() {
-    start "$1.out" run --wait 20s --ttl 10m "$1" sh -c "echo ready; until [ -e $1.done ]; do sleep 0.05; done"
+    start "$1.out" run --ttl 10m "$1" sh -c "echo ready; until [ -e $1.done ]; do sleep 0.05; done"
     says "$1.out" ready
 }
 
@@ -22,45 +20,44 @@ restart() {
     rm -f dump.rdb
     query node1 shutdown "$1"
     await 'the server does not stop' test ! -S node1.sock
-    start_servers node1
+    start_new_servers node1
 }
 
-flushdb_in_another_database_spares_the_lock() {
+# job_outlasts <resource> <command>...: a rival gets the lock neither during the quarantine nor after it.
+job_outlasts() {
+    hold "$1"
+    "${@:2}"
+    expect 1 '' run --nonblock "$1" true
+    expect 0 'its quarantine lasts' run --nonblock other true
+    expect 1 '' run --nonblock "$1" true
+    touch "$1.done"
+    ends_with 0
+    ! grep -E 'lost|gone|not confirmed' "$1.out" || fail 'the job has lost its lock'
+    expect 0 '' run --nonblock "$1" true
+}
+
+flushdb_in_another_database_starts_no_quarantine() {
     hold a
     query node1 flushdb
     expect 1 '' run --nonblock a true
+    expect 0 '' run --nonblock other true
+    [[ ! -s out ]] || fail "it says: $(cat out)"
     touch a.done
     ends_with 0
 }
 
-flush_gives_a_second_holder() {
-    hold "$1"
-    query node1 -n 3 "$1"
-    expect 0 '' run --nonblock --ttl 3s "$1" true
+job_outlasts_a_flush() { job_outlasts b query node1 -n 3 flushdb; }
+job_outlasts_a_clean_restart() { job_outlasts c restart save; }
+job_outlasts_a_crash() { job_outlasts d restart nosave; }
+
+without_a_quarantine_a_flush_gives_a_second_holder() {
+    local -x REDLOCK_QUARANTINE=0
+    hold e
+    query node1 flushall
+    expect 0 '' run --nonblock e true
     ends_with 124
 }
-flushdb_in_our_database_starts_no_quarantine() { flush_gives_a_second_holder flushdb; }
-flushall_starts_no_quarantine() { flush_gives_a_second_holder flushall; }
 
-a_lock_outlasts_a_clean_restart() {
-    hold b
-    restart save
-    expect 125 quarantined run --nonblock --ttl 3s other true
-    expect 0 '' run --wait 20s --ttl 3s other true
-    await_new_processes
-    expect 1 '' run --nonblock b true
-    touch b.done
-    ends_with 0
-}
-
-a_crash_ends_the_lock_and_a_wait_outlasts_the_quarantine() {
-    hold c
-    restart nosave
-    expect 125 quarantined run --nonblock --ttl 3s c true
-    ends_with 124
-    expect 0 '' run --wait 20s --ttl 3s c true
-}
-
-await_new_processes
-run_cases flushdb_in_another_database_spares_the_lock flushdb_in_our_database_starts_no_quarantine \
-    flushall_starts_no_quarantine a_lock_outlasts_a_clean_restart a_crash_ends_the_lock_and_a_wait_outlasts_the_quarantine
+"$old_mark" -s node1.sock -n 3
+run_cases flushdb_in_another_database_starts_no_quarantine job_outlasts_a_flush job_outlasts_a_clean_restart \
+    job_outlasts_a_crash without_a_quarantine_a_flush_gives_a_second_holder

@@ -206,7 +206,7 @@ break_spares_other_readers_and_data() {
     has_copies 3 orders/1 || fail 'the reading was deleted unseen'
 }
 
-before_case() { everywhere flushall; }
+before_case() { empty_nodes; }
 run_cases readers_share_and_writers_wait permits_limit_the_jobs permits_refuse_what_cannot_work \
     permits_give_up_soon_beside_a_slow_node \
     hold_applies_to_readers_and_permits reports_count_readers_and_hide_tokens reports_name_readers break_ends_a_reading \

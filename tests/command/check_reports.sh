@@ -20,16 +20,20 @@ verdict() {
     [[ $(head -n 1 "$directory/out") =~ ^$line$ ]] || fail "the first line is not '$line': $(cat "$directory/out")"
 }
 
-verdict 1 'WARNING: 3 of 3 nodes can vote; found not_durable: all 3 nodes: appendonly is no.*'
+verdict 0 'OK: 3 of 3 nodes can vote'
+verdict 1 'WARNING: 3 of 3 nodes can vote; found not_durable: all 3 nodes: appendonly is no.*' --quarantine 0
 said '^warning not_durable: all 3 nodes: appendonly is no'
 [[ $(grep -c -e '^warning' -e '^  set:' "$directory/out") -eq 2 ]] || fail "it repeats itself: $(cat "$directory/out")"
-expect 1 '"fit":false' check --json orders/42
+expect 1 '"fit":false' --quarantine 0 check --json orders/42
 for node in 1 2 3; do configure "$node" appendonly yes appendfsync always; done
-await 'check does not pass' "$redlock" check >/dev/null
+await 'check does not pass' "$redlock" --quarantine 0 check >/dev/null
 verdict 0 'OK: 3 of 3 nodes can vote'
 said 'no problems'
-verdict 2 'CRITICAL: 0 of 3 nodes can vote, but a lock needs 2; quarantined: .+' --quarantine 1h
+begin_quarantine
+verdict 2 'CRITICAL: 0 of 3 nodes can vote, but a lock needs 2; quarantined: .+'
 said ' s more'
+expect 1 '^free: undecided: no node can vote' inspect free
+write_old_marks node1 node2 node3
 verdict 1 'WARNING: 3 of 5 nodes can vote; unreachable: .*none.sock and .*no.sock: No such file.*' --nodes "$REDLOCK_NODES,$two_dead"
 said 'error unreachable'
 never_said 'not fit'
@@ -37,10 +41,10 @@ as_user verdict 2 'CRITICAL: 0 of 3 nodes can vote, but a lock needs 2; login_re
 expect_json 1 "(j['has_quorum'], j['voters'], j['quorum']) == (True, 3, 3)" --nodes "$REDLOCK_NODES,$two_dead" check --json
 expect_json 2 "(j['has_quorum'], j['voters'], j['quorum']) == (False, 1, 2)" --nodes "$no_quorum" check --json
 configure 1 maxmemory 100mb maxmemory-policy allkeys-lru
-verdict 2 'CRITICAL: 3 of 3 nodes can vote; found evicts: .*node1.sock: .*allkeys-lru.*'
+verdict 2 'CRITICAL: 3 of 3 nodes can vote; found evicts: .*node1.sock: .*allkeys-lru.*' --quarantine 0
 configure 1 maxmemory 0 min-replicas-to-write 1
 verdict 1 'WARNING: 2 of 3 nodes can vote; writes_refused: .*node1.sock: .+'
-everywhere acl setuser locks on '>secret' '~orders/*' '~{orders/*' '&*' +@all
+everywhere acl setuser locks on '>secret' '~orders/*' '~{orders/*' '~redlock-since' '&*' +@all
 as_user verdict 1 'WARNING: 2 of 3 nodes can vote; writes_refused: .+; give a NAME to test writes'
 configure 1 min-replicas-to-write 0 maxmemory-policy noeviction maxmemory 1
 as_user verdict 1 'WARNING: 2 of 3 nodes can vote; writes_refused: .+; found memory_nearly_full: .+; give a NAME to test writes'
@@ -78,6 +82,7 @@ says roles.out 'node1.sock up'
 on 1 replicaof 127.0.0.1 0
 says roles.out 'node1.sock down: it is a replica'
 on 1 replicaof no one
+write_old_marks node1
 kill "$wrapper"
 everywhere acl setuser locks -info
 everywhere config resetstat
@@ -99,7 +104,6 @@ expect_json 1 "j['owner'] == '$holder' and 0 < j['remaining_ms'] <= 30000 and j[
     and j['since_us'] in [node['fencing_counter'] for node in j['nodes']]" inspect --json a
 expect_json 2 "j['state'] == 'undecided' and j['nodes'][1]['answer'] == 'unreachable'" --nodes "$no_quorum" inspect --json a
 expect 1 '^a: undecided: only 1 of 3 nodes can vote' --nodes "$no_quorum" inspect a
-expect 1 '^free: undecided: no node can vote' --quarantine 1h inspect free
 expect_json 125 "'NAME' in j['error']" inspect --json
 
 # "Since" comes from the fencing counter, but only if that belongs to the holder.

@@ -16,7 +16,7 @@ restart() {
         query "$node" shutdown nosave
         await "$node does not stop" test ! -S "$node.sock"
     done
-    start_servers "$@"
+    start_new_servers "$@"
 }
 
 # start_job <resource>: the job runs until the file <resource>.done exists.
@@ -27,6 +27,7 @@ start_job() {
 }
 
 job_outlasts_restarts_in_turn() {
+    local -x REDLOCK_QUARANTINE=0
     local node
     start_job a
     for node in node1 node2 node3; do
@@ -39,11 +40,23 @@ job_outlasts_restarts_in_turn() {
     expect 0 '' run --wait 10s a true
 }
 
-job_ends_if_a_quorum_forgets() {
+job_ends_if_a_quorum_forgets_without_a_quarantine() {
+    local -x REDLOCK_QUARANTINE=0
     start_job b
     restart node1 node2
     ends_with 124
     says b.out "the lock 'b' is lost"
 }
 
-run_cases job_outlasts_restarts_in_turn job_ends_if_a_quorum_forgets
+job_outlasts_a_quorum_that_forgets() {
+    write_old_marks node1 node2 node3
+    start_job c
+    restart node1 node2
+    await 'the key does not return' is_on_all_nodes c
+    expect 42 '' run --nonblock --conflict-exit-code 42 c true
+    touch c.done
+    ends_with 0
+    ! grep -E 'lost|gone|not confirmed' c.out || fail 'the job has lost its lock'
+}
+
+run_cases job_outlasts_restarts_in_turn job_ends_if_a_quorum_forgets_without_a_quarantine job_outlasts_a_quorum_that_forgets

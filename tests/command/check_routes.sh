@@ -13,8 +13,9 @@ free_port() { python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1
 # uses_node1 <URI> <database> <flag>...
 uses_node1() {
     local flags=(--nodes "$1" "${@:3}")
+    "$old_mark" -s "$directory/node1.sock" -n "$2"
     on 1 -n "$2" set a "app1:1:$random" ex 600
-    as_user expect 1 '^WARNING: 1 of 1 nodes can vote' "${flags[@]}" check
+    as_user expect 0 '^OK: 1 of 1 nodes can vote' "${flags[@]}" check
     as_user expect 0 '^a +held +app1:1' "${flags[@]}" list
     as_user expect 0 'a held by app1:1' "${flags[@]}" watch --count 1 a
     as_user expect 0 'deleted on 1 of 1' "${flags[@]}" break --yes a
@@ -33,18 +34,18 @@ printf '%s\n' 'bind 127.0.0.1' "port $sentinel" "sentinel monitor main 127.0.0.1
     >"$directory/sentinel.log" 2>&1 &
 pids+=("$!")
 await 'the sentinel does not start' grep -q '+monitor' "$directory/sentinel.log"
-uses_node1 "redis+sentinel://127.0.0.1:$sentinel/main/3" 3 --quarantine 0
+uses_node1 "redis+sentinel://127.0.0.1:$sentinel/main/3" 3
 
 # The sentinel gets a password.
 redis-cli -p "$sentinel" acl setuser default '>of sentinel' >/dev/null
 echo 'of sentinel' >"$directory/of-sentinel"
-route=(--quarantine 0 --nodes "redis+sentinel://127.0.0.1:$sentinel/main")
+route=(--nodes "redis+sentinel://127.0.0.1:$sentinel/main")
 expect 2 'password in --sentinel-password-file or REDLOCK_SENTINEL_PASSWORD$' "${route[@]}" check
 expect 0 '' "${route[@]}" --sentinel-user default --sentinel-password-file "$directory/of-sentinel" list
 REDLOCK_SENTINEL_PASSWORD_FILE=$directory/of-sentinel expect 0 '' "${route[@]}" list
 REDLOCK_SENTINEL_PASSWORD=mistyped expect 2 'correct --sentinel-user and REDLOCK_SENTINEL_PASSWORD;' "${route[@]}" check
 never_said mistyped
-REDLOCK_SENTINEL_PASSWORD=mistyped expect 0 '' "${route[@]:0:3}" "${route[3]}?sentinel_password=of%20sentinel" list
+REDLOCK_SENTINEL_PASSWORD=mistyped expect 0 '' --nodes "${route[1]}?sentinel_password=of%20sentinel" list
 REDLOCK_SENTINEL_PASSWORD='of sentinel' expect 0 '^REDLOCK_NAME=b$' "${route[@]}" run b env
 never_said 'of sentinel'
 

@@ -11,6 +11,7 @@ export REDLOCK_NODES=unix://$directory/node1.sock
 
 keys_follow_the_variables() {
     local -x REDLOCK_FENCE_SUFFIX=f REDLOCK_META_PREFIX=m- REDLOCK_FENCE_TTL=10m
+    write_old_marks --key m-since node1
     expect 0 '' run a true
     has_key '{a}:f'
     has_key m-lists
@@ -28,9 +29,9 @@ keys_follow_the_variables() {
 
 quarantine_follows_its_variable() {
     local -x REDLOCK_QUARANTINE=1h
-    expect 2 quarantined check
-    expect 1 '1 of 1 nodes can vote' --quarantine 0 check
-    expect 1 '1 of 1 nodes can vote' --quarantine -1 check
+    expect 0 'quarantine 3600.0 s$' check
+    expect 1 'quarantine off$' --quarantine 0 check
+    expect 0 'quarantine 30.0 s$' --quarantine -1 check
 }
 
 messages_name_what_the_user_set() {

@@ -91,7 +91,7 @@ says login.out 'no lock can be granted now.*WRONGPASS'
 kill -TERM "$wrapper"
 ends_with 143
 
-# --- a promoted node is in quarantine for each new process ----------------------------------------------
+# --- a promoted node has one quarantine, not one for each process ---------------------------------------
 
 start_servers master promoted
 at_master() { redis-cli -s "$directory/master.sock" "$@"; }
@@ -105,6 +105,9 @@ at_promoted replicaof 127.0.0.1 "$port" >/dev/null
 await 'the replica does not sync' is_synced
 at_promoted replicaof no one >/dev/null
 expect 0 '^ran$' --nodes "unix://$directory/promoted.sock" --quarantine 1s run -n orders/3 echo ran
+grep -q 'its quarantine lasts' out || fail "the first run does not wait: $(cat out)"
+expect 0 '' --nodes "unix://$directory/promoted.sock" --quarantine 1s run -n orders/3 true
+[[ ! -s out ]] || fail "the second run waits too: $(cat out)"
 
 # --- nodes: hung, killed, all gone ----------------------------------------------------------------------
 

@@ -184,6 +184,16 @@ little_memory() {
     says large.out "^Freed 'large'"
 }
 
+during_a_quarantine() {
+    hold paused
+    kill_holder
+    begin_quarantine
+    expect 0 "^Freed 'paused'" wills "$wills"
+    has_copies 0 paused || fail 'the lock is not free'
+    has_no_will || fail 'the will is left'
+    write_old_marks node1 node2 node3
+}
+
 is_up() { query member cluster info | grep -q 'cluster_state:ok'; }
 shards() {
     local port
@@ -196,16 +206,16 @@ for port in random.sample(range(10000, 20000), 100):
         break
 print(port)')
     server_options=(--bind 127.0.0.1 --port "$port" --cluster-enabled yes --cluster-announce-ip 127.0.0.1)
-    start_servers member
+    start_new_servers member
     query member cluster addslots {0..16383} >/dev/null
     await 'the cluster does not start' is_up
     local REDLOCK_NODES=redis+cluster://127.0.0.1:$port/locks
-    hold orders "$wills" 4
+    REDLOCK_QUARANTINE=0 hold orders "$wills" 4
     kill_holder
-    expect 0 'has wills that this does not execute: .*--shards' --quarantine 0 wills "$wills"
-    expect 0 "^Freed '.locks-[0-3].orders'" --quarantine 0 wills --shards 4 "$wills"
+    expect 0 'has wills that this does not execute: .*--shards' wills "$wills"
+    expect 0 "^Freed '.locks-[0-3].orders'" wills --shards 4 "$wills"
     has_no_will || fail 'a will is left'
 }
 
 run_cases once failures watching watching_with_a_blocked_output watching_through_an_outage in_a_container another_user \
-    any_umask little_memory shards
+    any_umask little_memory during_a_quarantine shards

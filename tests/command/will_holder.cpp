@@ -32,8 +32,7 @@ int main(int argc, char** argv) try {
     redlock::WillOptions will;
     if (const char* const capacity = std::getenv("CAPACITY"))
         will.capacity = static_cast<std::uint32_t>(std::stoul(capacity));
-    const redlock::Options options{.restart_quarantine = std::chrono::seconds{0},
-                                   .will = redlock::will_in(argv[2], will)};
+    const redlock::Options options{.will = redlock::will_in(argv[2], will)};
     if (argc == 4) hold(redlock::Redlock{argv[1], options}, argv[3]);
     hold(redlock::Shards::over_tags(argv[1], std::stoul(argv[4]), options), argv[3]);
 } catch (const std::exception& error) {

@@ -51,6 +51,8 @@ local function kind_of(key, counter, suffix)
   if value and #value <= 256 and string.find(value, '^redlock:readers %d') then return 'lock', value end
   if not value or #value > 128 then return 'data' end
   if string.find(value, '^since %d+ in %w+$') or string.find(value, '^redlock lists\n') then return 'data' end
+  local is_mark_key = string.find(key, 'since$') or string.find(key, 'epoch$')
+  if is_mark_key and string.find(value, '^%d+ %S+ %S+ %S+$') then return 'data' end
   if string.find(value, '^%d+$') and (string.find(key, '[}:]:fence$') or string.find(key, ':redlock%-fence$')) then
     return 'data'
   end

@@ -173,7 +173,7 @@ Lines frame_of(const View& view, const std::string& title, std::size_t width, st
 std::map<std::string, std::string> states_of(const View& view) {
     std::map<std::string, std::string> states;
     for (const auto& node : view.nodes) {
-        const bool has_reason = !node.detail.empty() && node.state != NodeStatus::State::quarantined;
+        const bool has_reason = !node.detail.empty() && node.quarantine.count() == 0;
         states[node.endpoint] = joined({to_string(node.state), node.master.empty() ? "" : " at ",
                                         placement_of(node), has_reason ? ": " + node.detail : ""});
     }

@@ -19,6 +19,9 @@ namespace command {
 inline constexpr const char* run_footer =
     R"(A TIME is in seconds unless it has a unit: 30, 500ms, 1m30s, 2h, 1d.
 
+If Redis is new, or may have forgotten locks, run first waits out its quarantine,
+even with -n or -w. That takes 30s. In tests, set REDLOCK_QUARANTINE=0.
+
 The command gets these variables:
   REDLOCK_NAME           the name of the lock
   REDLOCK_FENCING_TOKEN  its fencing token; send it with each write
@@ -101,7 +104,7 @@ inline void add_run(CLI::App& app, Settings& settings, RunSettings& how, std::fu
         ->type_name("NAME");
     const auto* nonblock =
         run->add_flag("-n,--nonblock,--nb")->description("give up if another client holds the lock");
-    add_time("-w,--wait,--timeout", how.wait, "wait no longer than this (no limit)");
+    add_time("-w,--wait,--timeout", how.wait, "wait this long for a holder or an outage (no limit)");
     run->add_option("-E,--conflict-exit-code", how.conflict_status,
                     "the exit status if another client holds the lock (1)")
         ->transform(decimal)

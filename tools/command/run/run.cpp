@@ -45,10 +45,12 @@ void warn_of_slips(const RunSettings& how, const redlock::Options& options) {
     if (!how.metrics_file.empty() && !how.metrics_file.ends_with(".prom")) {
         say("--metrics-file: node_exporter reads only files whose names end in .prom");
     }
-    if (const StopTimes times = stop_times_of(how, options);
-        times.stop_time > 0ms && times.stop_time < times.kill_after_loss) {
-        say("--stop-time is shorter than --kill-after, so a job that is slow to stop may outlast the lock");
-    }
+    const StopTimes times = stop_times_of(how, options);
+    if (times.stop_time == 0ms || times.stop_time >= times.kill_after_loss) return;
+    say("--stop-time is shorter than --kill-after, so a job that is slow to stop may outlast the lock" +
+        std::string{times.ends_with_quarantine && !how.stop_time
+                        ? "; with this --ttl, it is at most a third of --quarantine"
+                        : ""});
 }
 
 /// A failure here does not change the exit status.

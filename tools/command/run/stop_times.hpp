@@ -16,6 +16,7 @@ struct StopTimes {
     std::chrono::milliseconds stop_time;        ///< from SIGTERM to the end of the validity
     std::chrono::milliseconds kill_after;       ///< from SIGTERM to SIGKILL while the lock is renewed
     std::chrono::milliseconds kill_after_loss;  ///< the same once less than `stop_time` is left
+    bool ends_with_quarantine;                  ///< in an outage, that ends the lock before its ttl does
 };
 
 /// Fills in the defaults of --stop-time and --kill-after.
@@ -24,9 +25,12 @@ struct StopTimes {
     const std::chrono::milliseconds kill_after = how.kill_after.value_or(5s);
     const auto stop_time =
         how.stop_time.value_or(redlock::detail::default_margin(kill_after + 1s, how.ttl, options));
-    if (how.kill_after || stop_time == 0ms) return {stop_time, kill_after, kill_after};
-    const auto room = how.stop_time.value_or(std::max(stop_time - 1s, stop_time / 2));
-    return {stop_time, kill_after, std::min(kill_after, room)};
+    const std::chrono::milliseconds quarantine = redlock::detail::quarantine_of(options);
+    const bool is_long = quarantine > 0ms && how.ttl > quarantine;
+    if (how.kill_after || stop_time == 0ms) return {stop_time, kill_after, kill_after, is_long};
+    auto room = how.stop_time.value_or(std::max(stop_time - 1s, stop_time / 2));
+    if (is_long) room = std::min(room, quarantine / 3);  // Lock::expiring() leaves no more
+    return {stop_time, kill_after, std::min(kill_after, room), is_long};
 }
 
 }  // namespace command

@@ -169,9 +169,10 @@ void Supervisor::end_without_front() {
 
 Exit Supervisor::end_for_loss() {
     const bool is_early = lock_.owns_lock();
-    const std::string lost =
-        "the lock " + how_.quoted_names() +
-        (is_early ? " could not be renewed, and expires within --stop-time: " : " is lost: ");
+    const char* early = times_.ends_with_quarantine
+                            ? " could not be confirmed, and an outage as long as --quarantine ends it: "
+                            : " could not be renewed, and expires within --stop-time: ";
+    const std::string lost = "the lock " + how_.quoted_names() + (is_early ? early : " is lost: ");
     has_children() ? end_job(lost) : notices_.add(lost + "the command may have finished without it");
     return {.status = lock_lost, .was_cut_short = true};
 }

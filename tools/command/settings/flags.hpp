@@ -9,6 +9,7 @@
 #include <CLI/CLI.hpp>
 
 #include <redlock/detail/base/format.hpp>
+#include <redlock/detail/protocol/quorum.hpp>
 
 #include "settings/settings.hpp"
 
@@ -70,10 +71,12 @@ inline void add_sources(CLI::App& app, redlock::detail::settings::Sources& sourc
     add("sentinel_password_file", "FILE", "their password; or set REDLOCK_SENTINEL_PASSWORD");
     app.add_option_function<std::string>(
            "--quarantine",
-           [&sources](const std::string& time) {  // a negative time means none
-               sources.given["quarantine"] = seconds_in(time) < 0 ? "" : time;
+           [&sources](const std::string& time) {  // a negative time means the default, whatever the variable
+               const auto usual = redlock::detail::quarantine_of({});
+               sources.given["quarantine"] =
+                   seconds_in(time) < 0 ? redlock::detail::joined({usual.count(), "ms"}) : time;
            },
-           "how long a restarted node does not vote; needed for sentinels and clusters")
+           "how long a node that may have forgotten locks grants none (30s); 0 for test servers")
         ->check(time_in_seconds)
         ->type_name("TIME");
     add("ca", "FILE", "the CAs that sign the nodes' certificates, for rediss://");

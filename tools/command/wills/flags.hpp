@@ -19,7 +19,7 @@ inline void add_wills(CLI::App& app, const Settings& settings, WillsSettings& ho
         ->type_name("N")
         ->transform(decimal)
         ->check(CLI::Range(1, 4096).description(""));
-    sub->footer("Give it the holder's nodes, password, certificates and quarantine; see redlock --help.");
+    sub->footer("Give it the holder's nodes, password and certificates; see redlock --help.");
     sub->callback([&] {
         how.directory = unmarked(how.directory);
         chosen = [&] { return wills(settings, how); };
