@@ -2,7 +2,7 @@
 // A client that the Python tests control: it reads one command per line and answers with one line.
 // It must compile with the headers of the last release too.
 //
-//   client NODES [never_polls] [quarantine] [named] [will=DIRECTORY]
+//   client NODES [never_polls] [quarantine=SECONDS] [named] [will=DIRECTORY]
 #include <chrono>
 #include <iostream>
 #include <string>
@@ -76,7 +76,8 @@ int main(int argc, char** argv) {
             options.retry.cap = 1min;
             options.retry.decide = [](auto, const auto&) { return 1h; };
         }
-        if (flag == "quarantine") options.restart_quarantine = 1h;
+        if (flag.starts_with("quarantine="))
+            options.restart_quarantine = std::chrono::seconds{std::stoi(flag.substr(flag.find('=') + 1))};
         if (flag == "named") options.owner = "app1";
         if (flag.starts_with("will=")) options.will = redlock::will_in(flag.substr(flag.find('=') + 1));
     }

@@ -9,6 +9,7 @@ old_client.py builds the released client in SCRATCH. The exit status is 77 if th
 
 import concurrent.futures
 import os
+import re
 import select
 import shutil
 import signal
@@ -24,6 +25,8 @@ import old_client
 
 COMMIT, SCRATCH, NEW_CLIENT, CLOCK_SHIM = sys.argv[1:5]
 OLD_CLIENT = f"{SCRATCH}/client"
+SERVER = os.environ.get("REDIS_SERVER") or shutil.which("redis-server") or "valkey-server"
+OLD_MARK = old_client.HERE.parent / "support/old_mark.sh"
 PATIENCE = 30
 NAME = "orders/1"
 
@@ -31,6 +34,10 @@ NAME = "orders/1"
 RIGHTS = ("on >secret ~orders/* ~{orders/* &redlock:* +set +get +del +exists +pttl +pexpire +time +eval +evalsha "
           "+script|load +zadd +zrem +publish +subscribe +info +client|id +client|setname +client|kill +select "
           "+zrange +zrank ~redlock-lists ~redlock-since")
+CLUSTER_RIGHTS = ("on >secret ~{locks}* ~{locks-* &redlock:* +set +get +del +exists +pttl +pexpire +time +eval "
+                  "+evalsha +script|load +zadd +zrank +zrange +zrem +publish +subscribe +info +client|id "
+                  "+client|setname +client|kill +cluster|nodes +cluster|slots")
+MARK = "redlock-since"
 QUEUE = "{orders/1}:redlock-queue"
 COUNTER = QUEUE.replace("queue", "fence")
 
@@ -95,15 +102,16 @@ class FleetCase(unittest.TestCase):
         self.addCleanup(process.kill)
         return process
 
-    def start_nodes(self, count, clock=None):
-        server = os.environ.get("REDIS_SERVER") or shutil.which("redis-server") or "valkey-server"
+    def start_nodes(self, count, clock=None, is_new=False):
         self.nodes = [f"{self.folder}/{index}" for index in range(count)]
         self.uris = uris_of(self.nodes)
         for node in self.nodes:
-            self.start(server, "--port", "0", "--unixsocket", node, "--save", "", clock=clock)
+            self.start(SERVER, "--port", "0", "--unixsocket", node, "--save", "", clock=clock)
         wait_until(lambda: all(query(node, "PING") == "+PONG" for node in self.nodes))
         for node in self.nodes:
             self.assertEqual(query(node, "ACL", "SETUSER", "locks", *RIGHTS.split()), "+OK")
+            if not is_new:
+                subprocess.run([OLD_MARK, "-s", node], check=True)
 
     def start_client(self, program, flags, uris, hours_ahead):
         clock = tempfile.mkdtemp(dir=self.folder) if hours_ahead else None
@@ -131,6 +139,17 @@ class FleetCase(unittest.TestCase):
         token = int(ask(client, "wait"))
         self.assertEqual(ask(client, "unlock"), "")
         return token
+
+    def check_turns(self, first, second, name=NAME):
+        """Each keeps the other out, and their tokens are in order."""
+        tokens = []
+        for holder, other in (first, second), (second, first), (first, second):
+            tokens.append(int(ask(holder, "wait", name)))
+            wait_until(lambda: set(ask(other, "nodes").split()) == {"up"})
+            self.assertRegex(ask(other, "try", name), "^contended")
+            self.assertEqual(ask(holder, "extend"), "")
+            self.assertEqual(ask(holder, "unlock"), "")
+        self.assertEqual(tokens, sorted(set(tokens)))
 
     def enqueue(self, waiter, command="wait", place=1):
         send(waiter, command)
@@ -367,24 +386,48 @@ class MarksAndLists(FleetCase):
         wait_until(lambda: ask(client, "nodes") == "up up up")
         return client
 
-    def marks_show_the_empty_node(self, writer, reader):
+    def marks(self):
+        return [query(node, "GET", MARK) for node in self.nodes]
+
+    def test_an_old_client_with_a_quarantine_works_beside_a_new_one(self):
         self.start_nodes(3, self.clock)
-        first = writer("quarantine")
-        ask(first, "nodes")
-        self.wait_for_key("redlock-since", self.nodes)
-        marks = [query(node, "GET", "redlock-since") for node in self.nodes[:2]]
         set_clock(self.clock, 24)
-        self.assertEqual(query(self.nodes[2], "FLUSHALL"), "+OK")
-        # A client that ignored or replaced the two old marks would excuse the third node.
-        second = reader("quarantine")
-        wait_until(lambda: ask(second, "nodes") == "up up quarantined")
-        self.assertEqual([query(node, "GET", "redlock-since") for node in self.nodes[:2]], marks)
+        marks = self.marks()
+        self.check_turns(self.old_client("quarantine=3600"), self.new_client())
+        self.assertEqual(self.marks(), marks)
 
-    def test_a_new_client_reads_the_marks_of_an_old_one(self):
-        self.marks_show_the_empty_node(self.old_client, self.new_client)
+    def test_a_new_client_replaces_the_mark_of_an_old_one_and_old_ones_leave_that_alone(self):
+        self.start_nodes(3, self.clock, is_new=True)
+        old = self.old_client("quarantine=1")
+        int(ask(old, "wait"))
+        self.wait_for_key(MARK, self.nodes)
+        for mark in self.marks():
+            self.assertRegex(mark, r"^since \d+ in \w+$")
 
-    def test_an_old_client_reads_the_marks_of_a_new_one(self):
-        self.marks_show_the_empty_node(self.new_client, self.old_client)
+        new = self.new_client("quarantine=1")
+        self.assertRegex(ask(new, "try"), "^contended")
+        wait_until(lambda: all(re.fullmatch(r"[1-9]\d* [0-9a-f]{40} 0 -", mark) for mark in self.marks()))
+        marks = self.marks()
+        self.assertEqual(ask(old, "extend"), "")
+        self.assertEqual(ask(old, "unlock"), "")
+        for client in old, self.old_client("quarantine=1"), self.old_client():
+            self.check_turns(client, new)
+        self.assertEqual(self.marks(), marks)
+
+    def test_a_new_holder_keeps_an_old_rival_out_after_a_flush(self):
+        """It needs no right that the last release did not."""
+        self.start_nodes(3)
+        holder = self.new_client()
+        token = int(ask(holder, "wait"))
+        self.wait_for_key(NAME, self.nodes)
+        for node in self.nodes:
+            self.assertEqual(query(node, "FLUSHALL"), "+OK")
+        self.assertEqual(ask(holder, "extend"), "")
+        self.assertEqual([query(node, "ACL", "LOG") for node in self.nodes], ["*0"] * 3)
+        rival = self.old_client()
+        self.assertRegex(ask(rival, "try"), "^contended")
+        self.assertEqual(ask(holder, "unlock"), "")
+        self.assertGreater(self.take_turn(rival), token)
 
     def lists_show_the_stranger(self, writer, reader):
         self.start_nodes(4, self.clock)
@@ -408,6 +451,29 @@ class MarksAndLists(FleetCase):
 
     def test_an_old_client_reads_and_keeps_the_list_of_a_new_one(self):
         self.lists_show_the_stranger(self.new_client, self.old_client)
+
+
+class Cluster(FleetCase):
+    """Each release keeps a mark of its own there."""
+
+    def test_old_clients_work_beside_a_new_one(self):
+        node = f"{self.folder}/member"
+        with socket.create_server(("127.0.0.1", 0)) as first, socket.create_server(("127.0.0.1", 0)) as second:
+            port, bus = (str(probe.getsockname()[1]) for probe in (first, second))
+        self.start(SERVER, "--bind", "127.0.0.1", "--port", port, "--unixsocket", node, "--save", "",
+                   "--cluster-enabled", "yes", "--cluster-port", bus, "--cluster-announce-ip", "127.0.0.1")
+        wait_until(lambda: query(node, "CLUSTER", "ADDSLOTSRANGE", "0", "16383") == "+OK")
+        self.assertEqual(query(node, "ACL", "SETUSER", "locks", *CLUSTER_RIGHTS.split()), "+OK")
+        wait_until(lambda: query(node, "CLUSTER", "INFO") == "cluster_state:ok")
+        subprocess.run([OLD_MARK, "--key", "{locks}:redlock-epoch", "-s", node], check=True)
+        mark = query(node, "GET", "{locks}:redlock-epoch")
+
+        self.uris = f"redis+cluster://locks:secret@127.0.0.1:{port}/locks"
+        new = self.new_client()
+        for flag in "quarantine=0", "quarantine=1":
+            self.check_turns(new, self.old_client(flag), "{locks}orders")
+        self.assertEqual(query(node, "GET", "{locks}:redlock-epoch"), mark)
+        self.assertRegex(query(node, "GET", "{locks}:redlock-since"), "^since ")
 
 
 def main():
