@@ -6,6 +6,11 @@
 #
 #   docker compose up --detach --wait
 #   REDIS_IMAGE=valkey/valkey:9 docker compose up --detach --wait
+#
+# After each start of the nodes, the first lock waits out a quarantine of 30 s. These nodes forget nothing, so
+# programs that use them can turn it off:
+#
+#   export REDLOCK_QUARANTINE=0
 name: redlock
 
 x-node: &node

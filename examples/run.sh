@@ -27,7 +27,8 @@
 # The programs are built in build/examples/examples; each says how to run it by hand. If the checkout is not
 # writable, they are rebuilt in a temporary directory on every run. They are not optimized, unless you set
 # CXXFLAGS=-O2. The build also uses $CXX, $LDFLAGS, $CMAKE_PREFIX_PATH and pkg-config.
-# The nodes start empty, leave nothing on disk and end with the script, even after Ctrl-C or kill -9.
+# The nodes start empty, leave nothing on disk and end with the script, even after Ctrl-C or kill -9. For them the script
+# sets REDLOCK_QUARANTINE=0. With --nodes it does not, so on a new server the first lock takes 30 seconds.
 # $REDIS_SERVER sets the server binary, $REDIS_IMAGE the image, and $POSTGRES_BIN the folder of initdb and
 # postgres.
 set -euo pipefail
@@ -382,6 +383,7 @@ choose_where() {
 }
 
 start_nodes() {
+    [[ -z $where ]] || export REDLOCK_QUARANTINE=0 # nobody holds a lock that new nodes may have forgotten
     case $where in
     docker) start_docker_nodes || fail 'docker compose could not start the nodes; try --local' ;;
     local) start_local_nodes ;;

@@ -5,7 +5,7 @@
 // Each line of the input is a request, "ID PAYER PAYEE CENTS", and gets the answer "ID STATUS TEXT". Four
 // threads stand in for your HTTP server. To try it:
 //
-//     export REDLOCK_NODES=redis://127.0.0.1:6379 REDLOCK_QUARANTINE=30s
+//     export REDLOCK_NODES=redis://127.0.0.1:6379
 //     createdb bank && transfer dbname=bank </dev/null  # creates the tables
 //     psql bank -c 'INSERT INTO accounts VALUES (1, 100), (2, 0)'
 //     echo 'rent-may 1 2 30' | transfer dbname=bank

@@ -24,7 +24,7 @@ static int ship(const redlock_lock* lock) {
 
 int main(int argc, char** argv) {
     const char* host = argc > 1 ? argv[1] : "127.0.0.1:6379";
-    const char* settings[] = {"host", host, "password", getenv("REDIS_PASSWORD"), "quarantine", "10s", NULL};
+    const char* settings[] = {"host", host, "password", getenv("REDIS_PASSWORD"), NULL};
     redlock_client* client = NULL;  // all threads may share it
     redlock_error error;
     if (redlock_open(settings, NULL, NULL, &client, &error) != REDLOCK_OK) return fail(error.message);

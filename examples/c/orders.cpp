@@ -16,8 +16,7 @@ int fail(const char* message) {
 int main(int argc, char** argv) {
     using std::chrono::seconds;
     const char* host = argc > 1 ? argv[1] : "127.0.0.1:6379";
-    redlock::cxx11::Client locks{
-        {"host", host}, {"password", std::getenv("REDIS_PASSWORD")}, {"quarantine", "10s"}};
+    redlock::cxx11::Client locks{{"host", host}, {"password", std::getenv("REDIS_PASSWORD")}};
     if (!locks) return fail(locks.message());
 
     // The ttl is 10 s, and the call waits up to 15 s. The end of the scope releases the lock.

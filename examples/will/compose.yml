@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Runs examples/will.cpp beside a watcher. Build an image that has it as `orders`, and the command `redlock`
-# (docs/start/install.md), so that both run as the same user. If the nodes need a password or a
-# quarantine, add those to the common variables.
+# (docs/start/install.md), so that both run as the same user. If the nodes need a password,
+# add it to the common variables.
 x-common: &common
   image: orders
   restart: always

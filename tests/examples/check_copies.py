@@ -26,6 +26,7 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PATIENCE = 60  # all times are in seconds
 TTL = 10  # of the README's program
+QUARANTINE = 30  # the default
 NAME = "orders/42"
 
 Piece = collections.namedtuple("Piece", "begin end token left copy")
@@ -78,14 +79,16 @@ class Process(subprocess.Popen):
 
 
 class Server(Process):
-    """A Redis with the stock settings. Only its address differs."""
+    """A Redis with the stock settings. Only its address differs. Unless it is new, it has an old mark."""
 
-    def __init__(self, name):
+    def __init__(self, name, is_new=False):
         self.path = str(pathlib.Path(name, "socket").resolve())
         self.uri = f"unix://{self.path}"
         program = os.environ.get("REDIS_SERVER") or shutil.which("redis-server") or shutil.which("valkey-server")
         super().__init__(name, [program, "--port", "0", "--unixsocket", self.path])
         wait_for(self.answers, "the server does not start")
+        if not is_new:
+            subprocess.run([ROOT / "tests/support/old_mark.sh", "-s", self.path], check=True)
 
     def query(self, command):
         with socket.socket(socket.AF_UNIX) as connection:
@@ -121,20 +124,27 @@ class Copy(Process):
 class Fleet:
     """The copies of the README's program on one server."""
 
-    def __init__(self, program, quarantine):
-        self.program, self.quarantine = program, quarantine
+    def __init__(self, program):
+        self.program = program
         self.server = Server("server")
         self.copies, self.running = [], []
 
     def add(self):
-        copy = Copy(f"copy{len(self.copies) + 1}", [self.program],
-                    REDLOCK_NODES=self.server.uri, REDLOCK_QUARANTINE=f"{self.quarantine}s")
+        copy = Copy(f"copy{len(self.copies) + 1}", [self.program], REDLOCK_NODES=self.server.uri)
         self.copies.append(copy)
         self.running.append(copy)
 
     def remove(self, copy):
         self.running.remove(copy)
         copy.shut_down()
+
+    def crash_server(self):
+        """Returns when the old server was gone."""
+        self.server.kill()
+        self.server.wait()
+        crashed = time.monotonic()
+        self.server = Server("server", is_new=True)
+        return crashed
 
     def other_than(self, copy):
         return next(other for other in self.running if other is not copy)
@@ -201,18 +211,26 @@ def pause_server(fleet, held):
 
 
 def crash_server(fleet, held):
-    """Kills the server, which is back at once without the lock."""
-    fleet.server.kill()
-    fleet.server.wait()
-    crashed = time.monotonic()
-    fleet.server = Server("server")
+    """Kills the server, which is back at once without the lock. The holder works on beyond its old lease."""
+    crashed = fleet.crash_server()
+    wait_for(lambda: fleet.pieces()[-1].begin > crashed + TTL, "the holder gives up its work")
+    expect(fleet.pieces()[-1].token == held.token, "the holder has lost its lock")
+    return held
+
+
+def crash_server_and_holder(fleet, held):
+    """Nobody puts the lock back, so only the quarantine keeps the standby out."""
+    held.copy.ask_to("pause")
+    wait_for(lambda: state_of(held.copy.pid) == "T", "the holder does not pause")
+    crashed = fleet.crash_server()
     taken = fleet.next_holder(held.token)
-    expect(taken.begin > crashed + fleet.quarantine, "a copy has taken the lock during the quarantine")
+    expect(taken.begin > crashed + QUARANTINE, "a copy has taken the lock during the quarantine")
+    held.copy.send_signal(signal.SIGCONT)
     return taken
 
 
-def live_through(faults, program, quarantine):
-    fleet = Fleet(program, quarantine)
+def live_through(faults, program):
+    fleet = Fleet(program)
     fleet.add()
     fleet.add()
     held = fleet.next_holder(token=0)
@@ -228,12 +246,12 @@ def live_through(faults, program, quarantine):
 
 def faults(observed, _examples):
     """Two copies live through each fault, and never work at the same time."""
-    live_through([deploy, pause_holder, pause_server, crash_server], observed, quarantine=TTL + 2)
+    live_through([deploy, pause_holder, pause_server, crash_server], observed)
 
 
 def long_quarantine(observed, _examples):
-    """No copy gives up, even if the quarantine is longer than the usual `wait_unreachable` of 30 s."""
-    live_through([crash_server], observed, quarantine=35)
+    """The standby does not give up during the default quarantine, and takes over after it."""
+    live_through([crash_server_and_holder], observed)
 
 
 def children(observed, _examples):

@@ -14,7 +14,9 @@ cd "$directory"
 secret=hunter2
 start_servers store
 server_options=(--requirepass "$secret" --user alice on ">$secret" '~*' '&*' +@all)
+export REDISCLI_AUTH=$secret
 start_servers a b c
+write_old_marks --key other-since a b
 nodes=$(uris_of a b c)
 
 # agree <can or cannot> <pattern> <variable=value>...: both must print the pattern, and neither the password.
@@ -56,7 +58,9 @@ agree cannot 'REDLOCK_PASSWORD_FILE is ignored' "${good[@]}" REDLOCK_PASSWORD=wr
 agree cannot 'REDLOCK_PASSWORD_FILE: no such file' "REDLOCK_NODES=$nodes" "REDLOCK_PASSWORD_FILE=$secret"
 agree cannot 'REDLOCK_NODES, line 1: .*empty entry' "${good[@]}" "REDLOCK_NODES=${nodes/,/,,}"
 agree cannot 'gone.sock' "${good[@]}" "REDLOCK_NODES=$(uris_of a down gone)" REDLOCK_META_PREFIX=third-
-agree cannot 'may have forgotten locks' "${good[@]}" REDLOCK_QUARANTINE=1h
+# A first lock gives the nodes a new mark.
+env -i "${good[@]}" REDLOCK_META_PREFIX=new- "$redlock" --quarantine 1h run -n warm-up true 2>/dev/null && fail 'new nodes grant a lock'
+agree cannot 'may have forgotten locks' "${good[@]}" REDLOCK_META_PREFIX=new-
 agree cannot 'REDLOCK_FENCE_TTL is not a time' "${good[@]}" REDLOCK_FENCE_TTL=10,5m
 agree cannot 'REDLOCK_CA is for nodes with rediss://' "${good[@]}" REDLOCK_CA=ca.pem
 [[ ! -e /etc/redlock ]] || exit 0

@@ -100,8 +100,8 @@ def check(program, directory, processes, log):
         "global: {scrape_interval: 500ms, scrape_timeout: 500ms}\n"
         f"scrape_configs: [{{job_name: redlock, static_configs: [{{targets: ['127.0.0.1:{target}']}}]}}]\n",
         encoding="utf-8")
-    while not all(path.exists() for path in sockets):
-        time.sleep(0.01)
+    for path in sockets:
+        subprocess.run([ROOT / "tests/support/old_mark.sh", "-s", path], check=True)
     start(processes, log, program, ",".join(f"unix://{path}" for path in sockets), f"127.0.0.1:{target}")
     service = processes[-1]
     start(processes, log, "prometheus", f"--config.file={directory}/prometheus.yml",

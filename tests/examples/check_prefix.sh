@@ -8,7 +8,8 @@ here=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")" && pwd)
 source "$here/../support/script_parts.sh"
 
 server_options=(--aclfile "$here/../../examples/prefix.acl")
-start_servers node
+start_new_servers node
+write_old_marks --key app:redlock-since node
 "$1" "unix://app:secret@$directory/node.sock" >"$directory/prefix.log" 2>&1 || fail 'it did not end well'
 
 grep -qx 'app:{orders/42}: locked' "$directory/prefix.log" || fail 'the name with a hash tag is not locked'

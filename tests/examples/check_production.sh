@@ -16,7 +16,7 @@ REDLOCK_NODES=$(uris_of a b c)
 start_node() {
     rm -f -- "$directory/$1.sock"
     server_options=(--requirepass secret --appendonly yes --appendfsync always --appendfilename "$1.aof")
-    start_servers "$1"
+    start_new_servers "$1"
     pid_of[$1]=${pids[-1]}
 }
 start() {
@@ -43,6 +43,7 @@ lasts_over() { (($(query "$1" PTTL orders/42) > $2)); }
 has_standbys() { [[ $(query a ZCARD '{orders/42}:redlock-queue') == "$1" ]]; }
 
 for node in a b c; do start_node "$node"; done
+write_old_marks a b c
 
 REDLOCK_NODES='' start unset
 ends_with unset 1
@@ -64,7 +65,7 @@ await 'there is no standby' has_standbys 1
 shut_down idle
 await 'the standby stays in the queue' has_standbys 0
 
-start new
+REDLOCK_QUARANTINE=0 start new # the nodes are durable, and must vote right after their restarts
 await 'there is no successor' has_standbys 1
 has_held new 0 || fail 'a standby holds the lock'
 shut_down old

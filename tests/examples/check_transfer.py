@@ -30,6 +30,7 @@ import time
 import traceback
 
 PATIENCE = 45  # seconds
+OLD_MARK = pathlib.Path(__file__).resolve().parents[1] / "support/old_mark.sh"
 SOCKET = ".s.PGSQL.5432"
 # The handler runs two transactions.
 READ, WRITE = 1, 2
@@ -92,6 +93,7 @@ class Servers:
         stack.callback(server.send_signal, signal.SIGQUIT)  # it then ends its children too
         state = self.home / "postmaster.pid"
         wait_until("the servers are up", lambda: self.node.exists() and state.exists() and "ready" in state.read_text())
+        subprocess.run([OLD_MARK, "-s", self.node], check=True)
 
     def sql(self, statement):
         """Returns the words of the result."""
@@ -317,7 +319,8 @@ def a_busy_account(bank):
 
 @case
 def a_node_that_is_down_or_in_quarantine(bank):
-    for variables in ({"REDLOCK_NODES": f"unix://{bank.servers.directory}/none.sock"}, {"REDLOCK_QUARANTINE": "1h"}):
+    unmarked = {"REDLOCK_META_PREFIX": "new-", "REDLOCK_QUARANTINE": "1h"}
+    for variables in ({"REDLOCK_NODES": f"unix://{bank.servers.directory}/none.sock"}, unmarked):
         expect(bank.start(**variables).ask(bank.request("rent", 10)), "503 unreachable")
     expect(bank.state(), (100, 0, 0))
 
