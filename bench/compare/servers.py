@@ -19,6 +19,7 @@ from workers import PATIENCE_S, eventually
 
 HOST = "127.0.0.1"
 REDIS_SERVER = os.environ.get("REDIS_SERVER") or shutil.which("redis-server") or "valkey-server"
+OLD_MARK = pathlib.Path(__file__).resolve().parents[2] / "tests/support/old_mark.sh"
 ZOOKEEPER_JAR = "/usr/share/java/zookeeper.jar"
 INITDB = shutil.which("initdb") or str(max(glob.glob("/usr/lib/postgresql/*/bin/initdb"), default="initdb"))
 
@@ -106,6 +107,9 @@ class Redis(Servers):
             (self.directory / str(port)).mkdir()
             self.start(REDIS_SERVER, "--bind", HOST, "--port", port, "--dir", port, "--save", "",
                        "--appendonly", "yes" if self.writes_to_disk else "no", "--appendfsync", "always")
+        self.leader()
+        for port in self.ports:  # so that Redlock need not wait out the quarantine of a new server
+            subprocess.run([OLD_MARK, "-h", HOST, "-p", str(port)], check=True)
 
 
 class DurableRedis(Redis):
@@ -122,7 +126,6 @@ class WatchedRedis(Redis):
 
     def launch(self) -> None:
         super().launch()
-        self.leader()
         for will in pathlib.Path(self.wills).iterdir():  # they name earlier servers
             will.unlink()
         self.start(self.program, "--nodes", ",".join(self.uris()), "wills", "--watch", self.wills)

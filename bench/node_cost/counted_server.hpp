@@ -16,8 +16,10 @@ namespace redlock::bench {
 class CountedServer {
    public:
     CountedServer() {
-        if (test::eventually(timeout, [this] { return answers() || !process_.running(); }) && answers())
+        if (test::eventually(timeout, [this] { return answers() || !process_.running(); }) && answers()) {
+            write_old_mark();
             return;
+        }
         std::ostringstream log;
         log << std::ifstream{directory_.file("log")}.rdbuf();
         throw std::runtime_error{"the server does not start under valgrind:\n" + log.str()};
@@ -50,6 +52,13 @@ class CountedServer {
 
     bool answers() try { return !client_.query({"PING"}).is_error(); } catch (const test::ClientError&) {
         return false;
+    }
+
+    // See RedisServer::write_old_mark().
+    void write_old_mark() {
+        const std::string info = client_.query({"INFO", "server"}).optional_text().value();
+        const std::string run_id = info.substr(info.find("run_id:") + 7, 40);
+        client_.query({"SET", "redlock-since", "0 " + run_id + " 0 -"});
     }
 
     // Returns the instructions since the previous call. ECHO makes callgrind write them to its next file.

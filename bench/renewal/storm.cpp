@@ -87,9 +87,10 @@ bool run() {
         "| fault | failed `try_lock()`s | p99, ms | longest, ms | leaders deposed | locks lost | repair, ms "
         "| verdict |\n"
         "|---|--:|--:|--:|--:|--:|--:|---|");
+    // Another node would fail during the quarantine of the first.
     const bool is_met = measure("none", 0, fleet, cluster[0]) &&
                         measure("a node restarts", 1, fleet, cluster[0]) &&
-                        measure("a node flaps", 6, fleet, cluster[1]);
+                        measure("a node flaps", 6, fleet, cluster[0]);
     cluster.kill_first(cluster.size());  // so that no release is waited for
     return is_met;
 }

@@ -39,7 +39,14 @@ constexpr auto ttl = 2s;
 constexpr int coroutines = 100;
 constexpr int repetitions = 5;
 
-Options options() { return {.restart_quarantine = ttl + 5s}; }
+// A tag that moves begins a quarantine, and the next cluster grows only after it.
+Options options() { return {.restart_quarantine = ttl}; }
+
+void write_old_marks(Clusters& clusters, const Shards& shards) {
+    for (RedisCluster& cluster : clusters) {
+        for (std::size_t i = 0; i < shards.size(); ++i) cluster.write_old_mark(shards.name(i));
+    }
+}
 
 void wait_until_all_vote(Shards& shards) {
     const auto votes = [](const NodeStatus& node) { return node.state == NodeStatus::State::up; };
@@ -102,14 +109,15 @@ double median_of(std::vector<double> values) {
     return values[values.size() / 2];
 }
 
-void measure_tags(const Clusters& clusters) {
+void measure_tags(Clusters& clusters) {
     const test::Cluster servers{3, {.tcp = true}};
-    Shards plain{{{"plain", servers.tcp_uris()}}, options()};
+    Shards plain{{{"plain", servers.tcp_uris()}}};
     wait_until_all_vote(plain);
     std::printf("tags  us/lock  plain  ratio  per tag: sockets  descriptors  heap KiB\n");
     for (const std::size_t count : {1U, 16U, 256U}) {
         const Footprint before;
-        Shards shards = Shards::over_tags(test::uris_of(clusters, "cost"), count, options());
+        Shards shards = Shards::over_tags(test::uris_of(clusters, "cost"), count);
+        write_old_marks(clusters, shards);
         wait_until_all_vote(shards);
         std::vector<double> tagged;
         std::vector<double> untagged;
@@ -144,6 +152,7 @@ std::size_t grow(RedisCluster& cluster, const Shards& shards) {
 void measure_growth(Clusters& clusters) {
     const auto connect = [&] { return Shards::over_tags(test::uris_of(clusters, "grow"), 16, options()); };
     Shards watcher = connect();
+    write_old_marks(clusters, watcher);
     wait_until_all_vote(watcher);
     // Each name has a caller that asks for it all the time, so a pause is the library's.
     std::deque<test::Workload> loads;

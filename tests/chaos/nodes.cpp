@@ -55,10 +55,8 @@ test::ServerOptions server_options() {
 
 Nodes::Nodes() : servers_{node_count, server_options()} {
     const auto uris = servers_.uris();
-    for (std::size_t i = 0; i < node_count; ++i) {
-        nodes_[i].started_at = time_now();
+    for (std::size_t i = 0; i < node_count; ++i)
         nodes_[i].proxy = std::make_unique<test::DelayProxy>(std::vector{uris[i]}, 0ns);
-    }
 }
 
 std::vector<std::string> Nodes::uris() const {
@@ -104,7 +102,8 @@ void Nodes::begin(std::size_t index, const Fault& fault) {
 
 void Nodes::set_quarantine(std::chrono::milliseconds quarantine) {
     quarantine_ = quarantine;
-    for (Node& node : nodes_) node.well_at = std::max(node.well_at, node.started_at + ns(quarantine));
+    // Earlier clients may have left a restart unmarked.
+    for (Node& node : nodes_) node.well_at = std::max(node.well_at, time_now() + ns(quarantine));
 }
 
 void Nodes::end(const Fault& fault) {
@@ -112,11 +111,9 @@ void Nodes::end(const Fault& fault) {
     for (const std::size_t node : fault.targets) end(node, fault.kind);
     const bool restarts = fault.kind == FaultKind::kill_keep || fault.kind == FaultKind::kill_forget;
     for (const std::size_t node : fault.targets) {
-        if (restarts) {
-            servers_[node].wait_until_ready();
-            nodes_[node].started_at = time_now();
-        }
-        nodes_[node].well_at = time_now() + ns(reconnecting + (restarts ? quarantine_ : 0ms));
+        if (restarts) servers_[node].wait_until_ready();
+        nodes_[node].well_at =
+            time_now() + ns(reconnecting + (begins_quarantine(fault.kind) ? quarantine_ : 0ms));
         nodes_[node].fault.reset();
     }
 }

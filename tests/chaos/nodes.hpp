@@ -46,7 +46,6 @@ class Nodes {
     struct Node {
         std::unique_ptr<test::DelayProxy> proxy;
         std::optional<FaultKind> fault;
-        Nanoseconds started_at = 0;
         Nanoseconds well_at = 0;
         std::vector<std::jthread> flooders;
     };

@@ -26,7 +26,8 @@ milliseconds recovery_of(FaultKind kind, const Part& part) {
     // This is more than the supervisor allows, so a fault that ends a little late does no harm.
     constexpr milliseconds allowance = 800ms;
     const bool restarts = kind == FaultKind::kill_keep || kind == FaultKind::kill_forget;
-    return allowance + (restarts ? quarantine_of_restarted(part) + 700ms : 0ms);
+    return allowance + (begins_quarantine(kind) ? quarantine_of_restarted(part) : 0ms) +
+           (restarts ? 700ms : 0ms);
 }
 
 Fault draw_node_fault(FaultKind kind, std::mt19937_64& random) {
@@ -146,6 +147,10 @@ bool is_of_client(FaultKind kind) {
     return kind == FaultKind::pause_client || kind == FaultKind::kill_client;
 }
 
+bool begins_quarantine(FaultKind kind) {
+    return kind == FaultKind::kill_keep || kind == FaultKind::kill_forget || kind == FaultKind::replica;
+}
+
 std::vector<Part> parts_of(milliseconds total) {
     return {{"nodes keep their data", total * 35 / 100, 0ms, false, false},
             {"nodes may forget", total * 35 / 100, longest_ttl, true, false},
@@ -153,8 +158,8 @@ std::vector<Part> parts_of(milliseconds total) {
 }
 
 milliseconds quarantine_of_restarted(const Part& part) {
-    // A server reports its uptime in truncated seconds, and the library counts one less.
-    return part.quarantine > 0ms ? part.quarantine + 2000ms : 0ms;
+    // The quarantine begins when a client notices the fault, and clients look once a second.
+    return part.quarantine > 0ms ? part.quarantine + 1000ms : 0ms;
 }
 
 std::vector<Fault> plan_of(const Part& part, std::mt19937_64& random) {

@@ -33,6 +33,7 @@ enum class FaultKind : std::uint8_t {
 inline constexpr std::size_t fault_kind_count = 13;
 [[nodiscard]] const char* to_string(FaultKind kind);
 [[nodiscard]] bool is_of_client(FaultKind kind);
+[[nodiscard]] bool begins_quarantine(FaultKind kind);
 
 struct Fault {
     std::chrono::milliseconds at{0};  // since the start of the part
@@ -54,7 +55,7 @@ struct Part {
 // Divides `total` among the parts.
 [[nodiscard]] std::vector<Part> parts_of(std::chrono::milliseconds total);
 
-// Returns the longest time for which a restarted node does not vote.
+// Returns the longest time for which a restarted or promoted node does not vote.
 [[nodiscard]] std::chrono::milliseconds quarantine_of_restarted(const Part& part);
 
 // Returns the faults in order of their start. At most a minority of the nodes is in trouble at a time, except

@@ -21,9 +21,10 @@ def pause(processes, seconds):
 
 class Case(unittest.TestCase):
     maxDiff = None
+    has_quarantine = True
 
     def setUp(self):
-        self.world = World()
+        self.world = World(self.has_quarantine)
         self.addCleanup(self.world.close)
         self.rival = self.world.rival()
 
@@ -167,7 +168,11 @@ class Connect(Case):
         self.world.faults.lose_first_syn(self.world.host, self.world.nodes[1].host)
         self.assert_usable(self.world.client(connected=False), "job")
 
-    def test_rolling_restart_far_away_with_rare_calls(self):
+
+class RollingRestart(Case):
+    has_quarantine = False  # a node must vote as soon as it is back
+
+    def test_far_away_with_rare_calls(self):
         self.world.faults.delay(self.world.host, milliseconds=10)
         client = self.world.client()
         for step, node in enumerate(self.world.nodes):
@@ -211,7 +216,7 @@ class Pauses(Case):
 
 class Referee(unittest.TestCase):
     def test_sees_two_holders_if_the_nodes_lose_their_data(self):
-        with World() as world:
+        with World(has_quarantine=False) as world:
             world.client().must("lock", "job", "writer")
             for node in world.nodes:
                 node.restart_empty()

@@ -2,11 +2,13 @@
 """A real server on a host of its own."""
 
 import os
+import pathlib
 import shutil
 
 from waiting import wait_for
 
 SERVER = os.environ.get("REDIS_SERVER") or shutil.which("redis-server") or "valkey-server"
+OLD_MARK = pathlib.Path(__file__).resolve().parents[1] / "support/old_mark.sh"
 
 
 class Node:
@@ -14,6 +16,7 @@ class Node:
         self.host = host
         self._folder = folder / host.name
         self.start()
+        host.run(OLD_MARK, "-h", host.address)
 
     def start(self):
         self._folder.mkdir(exist_ok=True)

@@ -16,8 +16,9 @@ BUILD = pathlib.Path(os.environ["REDLOCK_BUILD"]).resolve()
 
 
 class World(contextlib.ExitStack):
-    def __init__(self):
+    def __init__(self, has_quarantine=True):
         super().__init__()
+        self._environment = ["env", "-i", *([] if has_quarantine else ["REDLOCK_QUARANTINE=0"])]
         self._folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory()))
         self._holds = self._folder / "holds"
         self._clients = []
@@ -46,8 +47,8 @@ class World(contextlib.ExitStack):
         return client
 
     def command(self, *arguments):
-        """Starts the redlock command, without the caller's settings."""
-        return self._start(self.host, "env", "-i", f"REDLOCK_NODES={self._uris}", BUILD / "bin/redlock", *arguments)
+        """Starts the redlock command."""
+        return self._start(self.host, f"REDLOCK_NODES={self._uris}", BUILD / "bin/redlock", *arguments)
 
     def record_hold(self, *fields):
         with self._holds.open("a") as holds:
@@ -64,5 +65,7 @@ class World(contextlib.ExitStack):
         return referee.stdout.splitlines() + [f"no packet has met: {rule}" for rule in self.faults.unused_rules()]
 
     def _start(self, host, *command):
+        """Starts a client without the caller's settings."""
+        command = [*self._environment, *command]
         self._clients.append(Client(host, command, self._folder / f"client{len(self._clients)}"))
         return self._clients[-1]
