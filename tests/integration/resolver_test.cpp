@@ -248,7 +248,7 @@ TEST(Resolver, If_no_thread_can_be_started_the_other_nodes_work_and_the_report_s
     Redlock locks{uris, options};
     {
         const NoThreads none;
-        EXPECT_TRUE(eventually(patience, [&] { return got(locks.try_lock("name", 60s)); }));
+        EXPECT_TRUE(eventually(patience, [&] { return got(locks.try_lock("name", 30s)); }));
         const NodeReport report = report_of_last(locks);
         EXPECT_EQ(report.vote, Vote::unreachable);
         EXPECT_NE(report.detail.find("cannot start a thread for the lookup"), std::string::npos)

@@ -271,7 +271,7 @@ TEST_F(ShortageOfTheSystem, R13_nothing_is_adopted_that_could_not_be_renewed) {
         {
             // Refuse from the start, because work left over from the first call may start the thread.
             const Refused refused{SystemCall::pthread_create, EAGAIN};
-            if (auto lock = locks.try_lock(own_name(), 60s)) handoff = lock->detach();
+            if (auto lock = locks.try_lock(own_name(), 30s)) handoff = lock->detach();
             bool has_thrown = false;
             try {
                 static_cast<void>(locks.adopt(handoff, {.ttl = 60s, .renew = true}));
