@@ -12,6 +12,7 @@
 #include "common.hpp"
 #include "exclusion_variants.hpp"
 #include "fencing_variants.hpp"
+#include "forgetting_variants.hpp"
 #include "joining_variants.hpp"
 #include "keeping_variants.hpp"
 #include "raising_variants.hpp"
@@ -131,5 +132,6 @@ int main(int argc, char** argv) {
     checker.check("will", "a will that frees a dead holder's lock", model::will::variants());
     checker.check("repeating", "a writer that asks again", model::repeating::variants());
     checker.check("keeping", "a writer that shortens and renews", model::keeping::variants());
+    checker.check("forgetting", "writers on nodes that forget", model::forgetting::variants());
     return checker.exit_status();
 }

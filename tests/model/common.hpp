@@ -26,6 +26,7 @@ enum class Broken {
     freed_too_early,
     not_freed,
     late_write,
+    robbed,
 };
 
 // What a variant must show. Whether `unique` or `ordered` breaks first depends on the search, so they count
@@ -42,6 +43,7 @@ enum class Expect {
     freed_too_early,
     not_freed,
     late_write,
+    robbed,
 };
 
 struct Verdict {
@@ -73,6 +75,7 @@ struct Verdict {
         case Broken::not_freed: return {Expect::not_freed, "will_frees broken: a quorum still has the token"};
         case Broken::late_write:
             return {Expect::late_write, "no_late_write broken: a dead holder's write is admitted"};
+        case Broken::robbed: return {Expect::robbed, "gets_back broken: a holder is robbed in the pause"};
     }
     return {Expect::holds, "no violation"};
 }
@@ -90,6 +93,7 @@ struct Verdict {
         case Expect::freed_too_early: return "will_spares broken";
         case Expect::not_freed: return "will_frees broken";
         case Expect::late_write: return "no_late_write broken";
+        case Expect::robbed: return "gets_back broken";
     }
     return "no violation";
 }
