@@ -38,7 +38,7 @@ declare -A about=(
     [examples]='the examples and their script'
     [consumer]="each public header alone, and a user's project with every way to get the library"
     [compat]='the programs and the client of the last release'
-    [faults]='real nodes and clients under fixed faults and rolling restarts'
+    [faults]='real nodes and clients under faults, rolling restarts and losses of data'
     [network]='resets, lost packets and stalls between hosts in network namespaces; needs root'
     [mysql]='the fence for MySQL and MariaDB, on MariaDB; MYSQL_SERVER names another server program'
     [asan-ubsan]='AddressSanitizer and UndefinedBehaviorSanitizer'
@@ -118,7 +118,7 @@ declare -A part_labels=(
     [examples]='examples'
     [consumer]='consumer header header-slow'
     [compat]='compat'
-    [faults]='chaos'
+    [faults]='chaos losses'
     [mysql]='mysql'
 )
 
@@ -231,7 +231,7 @@ leg_command() { in_plain_build command redlock_command tests/command/all; }
 leg_examples() { in_plain_build examples redlock_command examples/all tests/testing_examples/all; }
 leg_consumer() { in_plain_build consumer redlock_{c,c_static,command,compiled,header_tests}; }
 leg_compat() { in_plain_build compat redlock_compat; }
-leg_faults() { in_plain_build faults tests/chaos/all; }
+leg_faults() { in_plain_build faults tests/chaos/all tests/losses/all; }
 
 leg_sim() {
     in_plain_build sim redlock_sim_tests redlock_simulator redlock_fuzz
