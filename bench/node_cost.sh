@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Counts a node's instructions per operation, for this library and the classic Redlock, and prints Markdown.
+# A second table shows what the quarantine costs.
 #
 #   bench/node_cost.sh     takes under a minute after the build
 #   --against COMMIT       measures that commit too
@@ -34,6 +35,7 @@ command -v valgrind >/dev/null || give_up "install valgrind"
 server=$(command -v "${REDIS_SERVER:-redis-server}" || command -v "${REDIS_SERVER:-valkey-server}") ||
     give_up "cannot find ${REDIS_SERVER:-redis-server}"
 REDIS_SERVER=$(realpath -s -- "$server")
+unset REDLOCK_QUARANTINE
 export REDIS_SERVER LC_ALL=C # Lua compares strings by the server's locale
 cd "$(dirname "$0")/.."
 

@@ -31,6 +31,10 @@ class CountedServer {
         return client_.query({"SCRIPT", "LOAD", text}).optional_text().value();
     }
 
+    void set_eviction_policy(const std::string& policy) {
+        client_.query({"CONFIG", "SET", "maxmemory-policy", policy});
+    }
+
     [[nodiscard]] double instructions_during(const std::function<void()>& work) {
         take_count();
         work();

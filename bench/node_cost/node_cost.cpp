@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Prints one line per operation, with tabs between its name, the node's instructions for the classic Redlock,
-// and those for this library. This file also compiles with the last release.
+// and those for this library. If the name begins with "quarantine: ", the first number is for this library
+// with the quarantine at 0. This file also compiles with the last release.
 #include <chrono>
 #include <cstddef>
 #include <cstdio>
 #include <functional>
+#include <optional>
 #include <redlock/async.hpp>
 #include <redlock/redlock.hpp>
 #include <stdexcept>
@@ -25,8 +27,30 @@ constexpr std::size_t in_flight = 64;
 constexpr std::size_t operations = 2048;
 constexpr std::chrono::milliseconds ttl = 45s;
 
+using Operation = std::function<Task<>(const std::string&)>;
+
 class NodeCost {
    public:
+    // Callers share the question for the mark that follows each write, so one caller is the worst case.
+    void quarantine(const char* label, std::size_t callers, const char* policy) {
+        server_.set_eviction_policy(policy);
+        const auto names = fresh_names(in_flight);
+        const auto cost_with = [&](std::optional<std::chrono::milliseconds> time) {
+            Redlock locks = connect(time);
+            const auto cycle = [&](const std::string& name) -> Task<> {
+                const LockOptions how{.ttl = 10s};
+                auto lock = co_await locks.async_lock(name, how);
+                const auto unlocked = co_await lock.value().async_unlock();
+                unlocked.value();
+            };
+            library_cost(locks, callers, Names{names}.first(4 * in_flight), cycle);
+            return library_cost(locks, callers, names, cycle);
+        };
+        const double baseline = cost_with(0ms);
+        print(label, baseline, cost_with(std::nullopt));
+        server_.set_eviction_policy("noeviction");
+    }
+
     void cycles(const char* label, std::size_t distinct_names, bool is_reader) {
         const auto classic = [&](Names batch) {
             classic_.lock(batch);
@@ -70,8 +94,10 @@ class NodeCost {
     }
 
    private:
-    [[nodiscard]] Redlock connect() const {
+    [[nodiscard]] Redlock connect(std::optional<std::chrono::milliseconds> quarantine = {}) const {
         Options options;
+        options.restart_quarantine = quarantine;
+        if (quarantine) options.observer = nullptr;  // it would warn that the server is not durable
         options.node_timeout = options.connect_timeout = 10s;
         return Redlock{"unix://" + server_.socket_path(), options};
     }
@@ -95,11 +121,15 @@ class NodeCost {
         });
     }
 
-    double library_cost(Names names, const std::function<Task<>(const std::string&)>& operation) {
+    double library_cost(Names names, const Operation& operation) {
+        return library_cost(locks_, in_flight, names, operation);
+    }
+
+    double library_cost(Redlock& locks, std::size_t callers, Names names, const Operation& operation) {
         const auto caller = [&](std::size_t first) -> Task<> {
-            for (std::size_t i = first; i < names.size(); i += in_flight) co_await operation(names[i]);
+            for (std::size_t i = first; i < names.size(); i += callers) co_await operation(names[i]);
         };
-        return cost_per_name(names, [&] { run_together(locks_, in_flight, caller); });
+        return cost_per_name(names, [&] { run_together(locks, callers, caller); });
     }
 
     // Counts the first automatic renewal of each lock, which is due after about a third of the ttl.
@@ -148,6 +178,11 @@ int main() {
         cost.denials();
         cost.cycles("a reader, a known name", in_flight, true);
         cost.cycles("a reader, a new name", operations, true);
+        redlock::bench::NodeCost other;  // its server has no other client
+        other.quarantine("quarantine: one caller", 1, "noeviction");
+        other.quarantine("quarantine: 64 callers", in_flight, "noeviction");
+        other.quarantine("quarantine: one caller, an eviction policy", 1, "volatile-lru");
+        other.quarantine("quarantine: 64 callers, an eviction policy", in_flight, "volatile-lru");
     } catch (const std::exception& error) {
         std::fprintf(stderr, "node_cost: %s\n", error.what());
         return 2;
