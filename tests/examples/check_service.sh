@@ -8,7 +8,7 @@ source "$(dirname -- "${BASH_SOURCE[0]}")/../support/script_parts.sh"
 
 program=$1
 server_options=(--requirepass secret)
-start_servers a b c store
+REDISCLI_AUTH=secret start_servers a b c store
 store=${pids[3]}
 export REDISCLI_AUTH=secret REDLOCK_PASSWORD=secret ORDERS_STORE=unix://:secret@$directory/store.sock REDLOCK_NODES
 REDLOCK_NODES=$(uris_of a b c)
@@ -34,7 +34,7 @@ says unset ORDERS_STORE
 
 start old
 says old 'settled batch 1$'
-says old '^redlock: warning: .*append-only'
+! grep -E 'append-only|does not vote' "$directory/old.log" || fail 'it warns of stock servers'
 [[ $(query a GET orders/42) == *":${pid_of[old]}:"* ]] || fail 'the token does not name its owner'
 start idle
 await 'there is no standby' has_standbys 1

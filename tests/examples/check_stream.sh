@@ -7,8 +7,8 @@ set -euo pipefail
 # shellcheck source=tests/support/script_parts.sh
 source "$(dirname -- "${BASH_SOURCE[0]}")/../support/script_parts.sh"
 
-# has_only <node> <key>: apart from the fencing counters.
-has_only() { [[ $(query "$1" KEYS '*' | grep -v ':redlock-fence$') == "$2" ]]; }
+# has_only <node> <key>: apart from the fencing counters and the mark.
+has_only() { [[ $(query "$1" KEYS '*' | grep -vE ':redlock-fence$|^redlock-since$') == "$2" ]]; }
 
 start_servers node1 node2 node3
 nodes=$(uris_of node1 node2 node3)
