@@ -91,6 +91,7 @@ TEST(Renewer, R53_leases_that_are_due_together_are_renewed_in_portions_and_the_s
     World world{3};
     Options options = plain_options();
     options.backlog = 16;
+    options.restart_quarantine = 30s;  // its requests must leave room for the renewals
     HandDriven client{world, options};
     std::vector<HandDriven::LeasePtr> leases;
     const auto hold = [&](const std::string& name, std::chrono::milliseconds ttl) {
