@@ -80,6 +80,19 @@ TEST_F(RetryBacklog, R77_the_retry_follows_once_a_quorum_has_caught_up) {
     EXPECT_EQ(attempts(), 2U);
 }
 
+TEST_F(RetryBacklog, R77_answers_that_wait_for_their_witness_show_the_backlog_too) {
+    Options options = plain_options();
+    options.restart_quarantine = 30s;
+    Backlogged guarded{options};
+    guarded.put_behind(1, 3s);
+    guarded.put_behind(2, 20s);
+    const Call call = guarded.client.start_lock("name", {.ttl = 5s, .wait = 10s});
+    guarded.client.pass(2900ms);
+    EXPECT_EQ(guarded.attempts(), 1U);
+    guarded.client.pass(1s);
+    EXPECT_TRUE(call->is_done);
+}
+
 TEST_F(RetryBacklog, R77_a_retry_finds_a_node_that_is_back) {
     world.refuse(2);
     client.pass(10ms);

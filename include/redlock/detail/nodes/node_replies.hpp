@@ -23,6 +23,7 @@ inline void Node::on_reply(const Reply& reply) {
     if (round.command.kind() == Command::Kind::witness) return on_witness(round, reply);
     Ballot answer = read_reply(round.command, reply);
     if (!must_hold(round, answer)) return complete(reply, answer);
+    owner_.on_answer_held(index_);
     held_.push_back(
         {reply.kind, std::string{reply.kind == Reply::Kind::error ? reply.text : ""}, std::move(answer)});
 }

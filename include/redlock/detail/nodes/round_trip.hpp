@@ -56,9 +56,13 @@ class Batches {
    public:
     /// Records an answer, and returns true if its request has queued.
     [[nodiscard]] bool note(TimePoint asked, TimePoint answered) noexcept {
-        if (answered != latest_[0]) latest_ = {answered, latest_[0], latest_[1]};
+        note_arrival(answered);
         last_wait_ = answered - asked;
         return latest_[2].reading(0) > asked.reading(0);
+    }
+
+    void note_arrival(TimePoint time) noexcept {
+        if (time != latest_[0]) latest_ = {time, latest_[0], latest_[1]};
     }
 
     [[nodiscard]] bool are_two_since(TimePoint time) const noexcept {
