@@ -42,6 +42,7 @@ class Fault:
     end: float
     worker: int | None = None
     data_from: tuple | None = None  # older data has come back, which was current between these two times
+    former_master_until: float = 0  # until then, clients may still lock on the master that it has replaced
 
 
 def by_name(grants):
@@ -60,6 +61,14 @@ def overlaps(grants):
             holders = [other for other in holders if other.end > grant.begin]
             yield from ((other, grant) for other in holders if not (other.reads and grant.reads))
             holders.append(grant)
+
+
+def is_by_former_master(earlier, later, faults):
+    """Returns true for a known limit: `earlier` has moved to a new master, its key has expired on the former one,
+    and a client that has not moved yet has got `later` there."""
+    return earlier.is_renewed and any(
+        earlier.begin < fault.end and fault.begin + earlier.ttl / 2 < later.begin < fault.former_master_until
+        for fault in faults)
 
 
 def fallen_tokens(grants):

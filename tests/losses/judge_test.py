@@ -27,6 +27,17 @@ class Overlaps(unittest.TestCase):
         grants = [grant("a=1", "writes", 0, 2), grant("b=1", "writes", 1, 3), grant("a=2", "writes", 2, 3)]
         self.assertEqual(list(judge.overlaps(grants)), [])
 
+    def test_a_former_master_explains_only_a_key_that_can_have_expired_there(self):
+        faults = [judge.Fault("forced_failover", 10, 12, former_master_until=15)]
+
+        def is_explained(ttl, begin):
+            return judge.is_by_former_master(grant("a=1", "writes", 9, 20, ttl), grant("a=2", "writes", begin, 20),
+                                             faults)
+
+        self.assertTrue(is_explained(ttl=1, begin=12))
+        self.assertFalse(is_explained(ttl=5, begin=12))
+        self.assertFalse(is_explained(ttl=1, begin=16))
+
 
 class Tokens(unittest.TestCase):
     def fallen(self, *history):

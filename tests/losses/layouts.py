@@ -5,6 +5,7 @@ A fault is a generator. It prepares, yields right before it strikes, and yields 
 Then it tidies up. If older data will come back, it first yields two times between which that was current.
 """
 
+import contextlib
 import time
 
 from server import Refused, Server, fields, wait_for
@@ -166,7 +167,8 @@ class Replicated(Layout):
         old, copied = self._lag()
         yield copied
         self._force(old)
-        self._await_successor(old)
+        with contextlib.suppress(TimeoutError):  # another sentinel may undo the promotion; the next fault waits
+            self._await_successor(old, seconds=15)
         yield
 
     def _victims(self):
@@ -192,10 +194,12 @@ class Replicated(Layout):
         time.sleep(self._random.uniform(0, 1.5))
         return master, copied
 
-    def _await_successor(self, old):
-        wait_for("a promotion", lambda: any(each.is_master() for each in self._others(old)), pause=0.05)
-        self._log_replicas_in(old, "", "")
-        new = wait_for("the failover", lambda: (named := self._named_master()) is not old and named, pause=0.05)
+    def _await_successor(self, old, seconds=90):
+        try:
+            wait_for("a promotion", lambda: any(each.is_master() for each in self._others(old)), seconds, 0.05)
+        finally:
+            self._log_replicas_in(old, "", "")
+        new = wait_for("the failover", lambda: (named := self._named_master()) is not old and named, seconds, 0.05)
         self._wait_for_service()
         return new
 

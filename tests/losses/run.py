@@ -61,7 +61,8 @@ def strike(layout, relays, pause, dice):
     """Causes one fault, perhaps with cuts that begin at the same time. Yields what the log needs."""
     cause = dice.choice(layout.faults())
     longest_cut = 2 * pause
-    if layout.leaves_former_master(cause):  # the quarantine covers only clients that leave it within the margin
+    leaves_master = layout.leaves_former_master(cause)
+    if leaves_master:  # the quarantine covers only clients that leave it within the margin
         longest_cut = layout.margin / 3
         for relay in relays:
             relay.wait_while_cut()
@@ -74,7 +75,8 @@ def strike(layout, relays, pause, dice):
             relay.cut(cut.end)
             yield cut
     next(steps)
-    yield judge.Fault(cause.__name__, begin, time.monotonic(), data_from=data_from)
+    yield judge.Fault(cause.__name__, begin, time.monotonic(), data_from=data_from,
+                      former_master_until=begin + layout.margin if leaves_master else 0)
     next(steps, None)
 
 
@@ -119,7 +121,8 @@ def judged(run, shows_losses):
               for file in run.folder.glob("grants*") for line in file.read_text().splitlines()]
     figures = collections.Counter(runs=1, grants=len(grants))
     figures.update("faults" if fault.worker is None else "cuts" for fault in faults)
-    findings = [("overlaps", pair) for pair in judge.overlaps(grants)]
+    findings = [("former master" if judge.is_by_former_master(*pair, faults) else "overlaps", pair)
+                for pair in judge.overlaps(grants)]
     findings += [("fallen readers" if pair[1].reads else "fallen writers", pair)
                  for pair in judge.fallen_tokens(grants)]
     for kind, pair in findings:
@@ -153,7 +156,8 @@ def product_of(program):
 
 
 def print_table(rows):
-    columns = ["grants", "faults", "cuts", "overlaps", "fallen writers", "fallen readers", "kept", "displaced", "lost"]
+    columns = ["grants", "faults", "cuts", "overlaps", "former master", "fallen writers", "fallen readers", "kept",
+               "displaced", "lost"]
     print("| server | layout | " + " | ".join(columns) + " |\n|---|---|" + "--:|" * len(columns))
     for (product, layout), figures in rows.items():
         cells = [product, layout, *(f"{figures[column]:,}" for column in columns)]
