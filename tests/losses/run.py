@@ -89,8 +89,8 @@ def perform(run):
     with contextlib.ExitStack() as stack:
         log = stack.enter_context(open(run.folder / "faults", "w", buffering=1))
         stack.callback(layout.stop)
-        end = time.monotonic() + run.seconds
         uris = layout.start()
+        end = time.monotonic() + run.seconds
         relays = [Relay([server.port for server in layout.servers], 1 + i) for i in range(RELAYS)]
         workers = start_workers(run, uris, relays, stack)
         time.sleep(pause + run.quarantine)
