@@ -35,7 +35,7 @@ DEVELOPERS_ONLY = re.compile(r"\b(?=\d*[a-f])(?=[a-f]*\d)[0-9a-f]{7}\b|--seed \d
 
 # page, header, the start of the declaration, and the pattern of the names in it
 FIELD = r"^    [^/\n]*[\w>] (\w+)(?:\{.*\}| = .*);$"
-INTERNAL_FIELDS = {"made_by"}
+INTERNAL_FIELDS = {"made_by", "inner", "has_environment"}
 LISTS = (
     ("options.md", "options.hpp", "struct Options {", FIELD),
     ("options.md", "options.hpp", "struct LockOptions {", FIELD),

@@ -50,7 +50,7 @@ TEST(Sentinel, connects_to_the_master_that_the_sentinel_names) {
     EXPECT_EQ(driven.transport().endpoint(0), sentinel_uri({sentinel.place()}));
 }
 
-TEST(Sentinel, R25_the_time_as_master_is_unknown_during_a_failover_or_without_the_right_to_ask) {
+TEST(Sentinel, R44_the_time_as_master_is_unknown_during_a_failover_or_without_the_right_to_ask) {
     FakeNode master = master_node("a");
     const std::uint16_t port = port_of(master);
     const FakeSentinel::Says unsure[] = {{.port = port, .port_in_details = 1},
@@ -454,7 +454,7 @@ TEST(Sentinel, R25_a_master_is_accepted_if_a_majority_of_the_sentinels_names_it)
 }
 
 // The restarted sentinel counts from its own start, and is asked first.
-TEST(Sentinel, R25_the_time_as_master_comes_from_the_sentinel_that_has_known_it_longest) {
+TEST(Sentinel, R44_the_time_as_master_comes_from_the_sentinel_that_has_known_it_longest) {
     FakeNode master = master_node("a");
     FakeSentinel restarted{{.port = port_of(master), .epoch = 1, .since_ms = 10}};
     FakeSentinel other{{.port = port_of(master), .epoch = 1, .since_ms = 60'000}};
