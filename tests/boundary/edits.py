@@ -13,7 +13,7 @@ from mutants import Mutant, Wrong, parse_edits  # noqa: E402
 
 CORE = ("include/redlock/detail/core/", "include/redlock/detail/protocol/")
 ALL_FAMILIES = ("plain", "readers", "keeping", "native", "plain --deep", "readers", "keeping", "granting", "plain",
-                "readers --deep", "fairness", "keeping --deep", "clusters", "moving", "network")
+                "readers --deep", "fairness", "keeping --deep", "clusters", "moving", "network", "losses")
 
 
 @dataclasses.dataclass

@@ -16,14 +16,15 @@
 namespace redlock::sim {
 namespace {
 
-/// After these faults, only a timely repair keeps a second holder out.
+/// After a jump of a clock, or a loss without a quarantine, only a timely repair keeps a second holder out.
 void leave_out_faults(Plan& plan) {
-    std::erase_if(plan.faults, [](const Fault& fault) {
-        return fault.is_flush() || fault.kind == Fault::Kind::clock_forward;
-    });
-    if (plan.family != Family::keeping) return;            // the others lose data only with a quarantine
-    const int longest = plan.has_only_restarts() ? 4 : 1;  // see Keeper::start_renewing()
-    if (plan.may_forget()) plan.options.restart_quarantine = longest * plan.ttl;
+    std::erase_if(plan.faults, [](const Fault& fault) { return fault.kind == Fault::Kind::clock_forward; });
+    if (plan.has_quarantine()) return;
+    if (plan.family == Family::keeping) {
+        plan.options.restart_quarantine = plan.ttl;
+    } else {
+        std::erase_if(plan.faults, [](const Fault& fault) { return fault.loses_data(); });
+    }
 }
 
 /// For the whole schedule, the first node's addresses lead to another node's server.

@@ -39,14 +39,18 @@ class Bytes {
     std::string_view rest_;
 };
 
-/// Returns true if the properties are still guaranteed with this kind of fault.
-[[nodiscard]] bool is_allowed(const Plan& plan, Fault::Kind kind) {
+/// Returns true if the properties are still guaranteed with this fault.
+[[nodiscard]] bool is_allowed(const Plan& plan, const Fault& fault) {
+    const Fault::Kind kind = fault.kind;
     if (Fault::is_of_messages(kind) || kind == Fault::Kind::clock_forward || kind == Fault::Kind::migration ||
         kind == Fault::Kind::throttle)
         return false;
-    const bool forgets = kind == Fault::Kind::crash_lose || kind == Fault::Kind::crash_undo ||
-                         kind == Fault::Kind::failover || kind == Fault::Kind::resync;
-    if (forgets && (plan.options.restart_quarantine < plan.ttl_max || plan.hides_run_ids)) return false;
+    if (!plan.is_safe_from(fault) || (kind == Fault::Kind::evict && !plan.may_evict)) return false;
+    if (fault.is_full_sync() && fault.lasts < plan.shortest_full_sync()) return false;
+    // A name moves only if the node has one, and if no other node's address leads to its server.
+    if (kind == Fault::Kind::renamed)
+        return plan.wiring.nodes[fault.node].way == sim::Wiring::Way::name && !plan.has(Fault::Kind::moved);
+    if (kind == Fault::Kind::moved && plan.has(Fault::Kind::renamed)) return false;
     if (kind == Fault::Kind::password && plan.wiring.password.empty()) return false;
     return kind != Fault::Kind::moved || (plan.node_count >= 3 && !plan.hides_run_ids);
 }
@@ -56,6 +60,8 @@ class Bytes {
     const auto number = static_cast<std::int64_t>(byte);
     switch (kind) {
         case Fault::Kind::refuse: return number % 5;
+        case Fault::Kind::crash_lose: return number % 3 - 1;
+        case Fault::Kind::roll_back:
         case Fault::Kind::password: return number % 3;
         case Fault::Kind::hang_up: return number % 21;
         case Fault::Kind::loss: return 1 + number % 30;
@@ -96,7 +102,7 @@ class Bytes {
         fault.node = bytes.below(plan.node_count);
         fault.links = bytes.number(2) * 0x1002004008001U;
         fault.amount = amount_of(plan, fault.kind, bytes.number(1));
-        if (is_allowed(plan, fault.kind)) plan.faults.push_back(fault);
+        if (is_allowed(plan, fault)) plan.faults.push_back(fault);
     }
     return plan;
 }

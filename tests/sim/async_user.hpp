@@ -82,9 +82,7 @@ class AsyncUser final : private detail::CallHost {
     }
     [[nodiscard]] Locking adopt(detail::Ref<const detail::LockSpec> spec, Token token, detail::Numbers fences,
                                 const LockOptions& how, std::optional<TimePoint> give_up_at) {
-        const auto task = [&](detail::Call* call) {
-            return locker().adopt(spec, token, fences, how.ttl, call);
-        };
+        const auto task = [&](detail::Call* call) { return locker().adopt(spec, token, fences, how, call); };
         return {*this, make<LeasePtr>(task, how, /*is_adoption=*/true), give_up_at};
     }
     [[nodiscard]] Changing extend(LeasePtr lease, std::chrono::milliseconds ttl,

@@ -70,7 +70,7 @@ class KeepPlanner {
         plan_.options.notify = random_.chance(80);
         plan_.wiring.nodes.resize(plan_.node_count);
         plan_.wiring.rests_when_idle = random_.chance(50);
-        plan_.wiring.has_old_marks = true;
+        if (Random random{plan_.seed, 6400}; random.one_in(4)) plan_.wiring.give_many_addresses();
     }
 
     void draw_times() {
@@ -86,7 +86,9 @@ class KeepPlanner {
         if (plan_.keeps_defaults()) plan_.ttl = plan_.ttl_max = std::max(plan_.ttl, milliseconds{3000});
         plan_.restore_defaults();
         if (has_long_outages()) options.reconnect_max = 20 * plan_.ttl;
-        if (random_.chance(50)) options.restart_quarantine = plan_.ttl;
+        const milliseconds brief =
+            random_.chance(50) ? random_.spread(plan_.ttl / 2, 2 * plan_.ttl) : milliseconds{0};
+        if (!plan_.keeps_defaults()) options.restart_quarantine = brief;
         const std::chrono::microseconds longest = std::chrono::microseconds{options.node_timeout} / 16;
         plan_.delay = random_.spread(std::chrono::microseconds{50}, longest);
         plan_.poll_pause = random_.spread(Instant{plan_.ttl} / 4, Instant{plan_.ttl});

@@ -74,7 +74,8 @@ class KeptLocks {
             std::ranges::find(leases_, &lease, [](const Kept& each) { return each.lease.get(); });
         if (kept == leases_.end()) return;
         if (!kept->excuse) ++count_;
-        const bool is_lost = lease.remaining(now).count() <= 0;
+        const bool is_lost =
+            lease.state() != detail::LeaseState::held || detail::has_passed(lease.owned_until(now), now);
         if (is_lost && plan_.has(Fault::Kind::low_rate)) {
             ++losses_;
         } else if (is_lost) {
@@ -144,13 +145,8 @@ class KeptLocks {
 
     /// A client may learn of a promotion only from its next renewal, and counts the quarantine from then on.
     [[nodiscard]] bool is_in_quarantine_after(const Fault& fault) const {
-        using Kind = Fault::Kind;
-        const bool may_forget = fault.is_restart() || fault.kind == Kind::crash_undo ||
-                                fault.kind == Kind::demote || fault.kind == Kind::failover ||
-                                fault.kind == Kind::resync;
-        const auto& quarantine = plan_.options.restart_quarantine;
-        return may_forget && quarantine && fault.at <= now_ &&
-               now_ <= fault.at + fault.lasts + plan_.ttl / 2 + *quarantine;
+        return fault.may_begin_pause() && plan_.has_quarantine() && fault.at <= now_ &&
+               now_ <= fault.at + fault.lasts + plan_.ttl / 2 + plan_.quarantine();
     }
 
     /// A node does not lack the keys if a rival's attempt has one of them. The key of an earlier holder is no

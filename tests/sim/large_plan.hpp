@@ -69,7 +69,9 @@ class LargePlanner {
         const auto shortest = std::max(milliseconds{3000}, std::chrono::ceil<milliseconds>(6 * one_pass));
         const milliseconds longest = std::chrono::minutes{has_closed_node() ? 1 : 60};
         plan_.ttl = plan_.ttl_max = random_.one_in(3) ? shortest : random_.spread(shortest, longest);
-        if (random_.chance(50)) plan_.options.restart_quarantine = plan_.ttl;
+        // Looks at thousands of long locks would use up the events.
+        if (random_.chance(50) || plan_.ttl > 2 * detail::default_quarantine)
+            plan_.options.restart_quarantine = plan_.seed % 3 == 0 ? milliseconds{0} : plan_.ttl;
     }
 
     /// The node is full or blocked for three renewal periods. Returns when the next outage may begin.

@@ -2,6 +2,7 @@
 // Connections between clients and nodes. Each keeps its messages in order and guarantees nothing else.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -45,6 +46,7 @@ struct Message {
     ModelReply reply{};
     detail::NodeInfo info{};
     Instant posted_at{0};
+    bool comes_with_previous = false;  ///< in one packet, and so in one event
 };
 
 /// A message that has reached a client but that its transport has not read yet.
@@ -64,9 +66,7 @@ class Network {
           inboxes_(Plan::clients_max) {
         for (std::uint32_t n = 0; n < plan.node_count; ++n)
             nodes_.emplace_back(n, Pace{plan.node_ppm[n]}, now, plan.native_deletes[n]);
-        if (plan.has(Fault::Kind::crash_undo)) {
-            for (SimNode& node : nodes_) node.redis().store().keep_journal();
-        }
+        for (SimNode& node : nodes_) node.set_up(plan);
     }
 
     [[nodiscard]] const Plan& plan() const noexcept { return plan_; }
@@ -268,9 +268,12 @@ class Network {
             return std::nullopt;
         }
         if (connection.to_client.messages.empty() || !connection.is_client_open) return std::nullopt;
-        Message message = connection.to_client.take();
-        if (plan_.hooks != nullptr) plan_.hooks->on_arrived(ends_of(id), message);
-        inboxes_[connection.client].push_back({id, std::move(message)});
+        do {
+            Message message = connection.to_client.take();
+            if (plan_.hooks != nullptr) plan_.hooks->on_arrived(ends_of(id), message);
+            inboxes_[connection.client].push_back({id, std::move(message)});
+        } while (!connection.to_client.messages.empty() &&
+                 connection.to_client.messages.front().comes_with_previous);
         return connection.client;
     }
 
@@ -327,6 +330,7 @@ class Network {
     void post_to_client(ConnectionId id, Message message) {
         Connection& connection = connections_[id];
         if (!connection.is_client_open) return;
+        if (message.comes_with_previous) return connection.to_client.messages.push_back(std::move(message));
         post(connection.to_client, std::move(message), Event::Kind::to_client, id);
     }
 
@@ -367,7 +371,7 @@ class Network {
         connection.is_at_node = true;
         if (plan_.loads_scripts && channel.empty()) node.redis().learn_scripts();
         Message message{Message::Kind::welcome};
-        message.info = node.info(plan_.hides_run_ids);
+        message.info = node.info_for(plan_);
         post_to_client(id, std::move(message));
     }
 
@@ -385,6 +389,9 @@ class Network {
     void enqueue(std::uint32_t node, ConnectionId id, std::string_view stream) {
         WorkQueue& work = work_[node];
         for (std::string_view rest = stream; take_request(rest, words_); stream = rest) {
+            // What asks about the mark is cheap, and takes no turn of its own.
+            for (std::string_view next = rest; take_request(next, words_) && is_about_mark(words_);)
+                rest = next;
             if (work.empty()) queue_.add(work.end_of_turn(now_), Event::Kind::turn, node);
             work.add({id, std::string{stream.substr(0, stream.size() - rest.size())}});
         }
@@ -399,10 +406,10 @@ class Network {
     }
 
     void execute_all(std::uint32_t node, std::string_view stream, std::string_view how, ConnectionId id) {
-        while (take_request(stream, words_)) {
+        for (bool is_first = true; take_request(stream, words_); is_first = false) {
             ModelReply reply;
             nodes_[node].record(blame_for(id), words_, [&] { reply = nodes_[node].execute(words_); });
-            if (timeline_.is_on()) {
+            if (timeline_.is_on() && !is_routine(words_, reply)) {
                 timeline_.note(now_, "    node ", node, ": ", how, name_of(words_), " ",
                                token_of(words_).substr(0, 6), " -> ", text_of(reply));
             }
@@ -414,9 +421,18 @@ class Network {
                                                plan_.options.backlog);
             Message message{Message::Kind::reply};
             message.reply = std::move(reply);
-            if (plan_.service_time.count() > 0) queue_behind_work(connections_[id]);
+            // Most replies about the mark share an event with the one before, or schedules would take twice
+            // as long.
+            message.comes_with_previous = !is_first && is_about_mark(words_) && plan_.seed % 7 != 0;
+            if (plan_.service_time.count() > 0 && !is_about_mark(words_)) queue_behind_work(connections_[id]);
             post_to_client(id, std::move(message));
         }
+    }
+
+    /// Returns true for an answer about the mark that has changed nothing.
+    [[nodiscard]] static bool is_routine(ModelRedis::Words words, const ModelReply& reply) {
+        return is_about_mark(words) && reply.kind == ModelReply::Kind::text &&
+               (words[0] != "EVAL" || std::ranges::count(reply.text, '\n') < 2);
     }
 
     [[nodiscard]] Blame blame_for(ConnectionId id) const {

@@ -110,6 +110,7 @@ class NetworkPlanner {
 
     /// Each call meets another node's downtime, in which that node refuses connections or answers nothing.
     void restart_in_turn() {
+        plan_.options.restart_quarantine = milliseconds{0};
         const bool is_silent = random_.chance(50);
         for (std::uint32_t node = 0; node < plan_.node_count; ++node) {
             Plan::Call& call = plan_.calls[node + 1];

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -42,7 +43,13 @@ namespace redlock::sim {
 
 /// Returns true for the keys that describe a node.
 [[nodiscard]] inline bool is_meta_key(std::string_view key) noexcept {
-    return key.ends_with("redlock-since") || key.ends_with("redlock-lists");
+    return key.ends_with("redlock-since") || key.ends_with("redlock-epoch") || key.ends_with("redlock-lists");
+}
+
+/// Returns true for the mark's script, the INFO that follows it, and a witness.
+[[nodiscard]] inline bool is_about_mark(ModelRedis::Words words) noexcept {
+    return words[0] == "INFO" ||
+           (words.size() > 1 && (words[1] == detail::mark_text || is_meta_key(words[1])));
 }
 
 [[nodiscard]] inline bool needs_memory(ModelRedis::Words words) noexcept;
@@ -82,9 +89,26 @@ class SimNode {
         return last;
     }
 
-    [[nodiscard]] detail::NodeInfo info(bool hides_run_id) const {
+    /// Gives the node the settings and the mark that it starts with.
+    void set_up(const Plan& plan, std::string_view tag = {}, std::string_view run_id_suffix = {}) {
+        redis_.history.may_evict = plan.may_evict;
+        if (plan.has(Fault::Kind::crash_undo) || plan.has(Fault::Kind::failover))
+            redis_.store().keep_journal();
+        if (!plan.has_old_marks || !plan.has_quarantine()) return;
+        redis_.put_old_mark(detail::mark_key(tag, plan.options.meta_prefix),
+                            plan.hides_run_ids ? "-" : info().run_id.append(run_id_suffix));
+        save_snapshot();
+    }
+
+    /// Returns what a login learns. If INFO is forbidden, the role is unknown too.
+    [[nodiscard]] detail::NodeInfo info_for(const Plan& plan) const {
+        detail::NodeInfo shown = plan.forbids_info() ? detail::NodeInfo{} : info();
+        if (plan.hides_run_ids) shown.run_id.clear();
+        return shown;
+    }
+
+    [[nodiscard]] detail::NodeInfo info() const {
         detail::NodeInfo info;
-        if (hides_run_id) return info;  // INFO is forbidden, so the role is unknown too
         info.is_master = !is_replica();
         info.conditional_delete = native_.command;
         info.run_id = "node" + std::to_string(index_) + "run" + std::to_string(run_);
@@ -105,6 +129,7 @@ class SimNode {
         }
         if (*now_ < full_until_ && needs_memory(words)) write_refusal = out_of_memory_error;
         if (is_replica()) write_refusal = read_only;
+        redis_.history.is_replica = is_replica();
         if (disk_.is_slow(*now_) && write_refusal.empty() && would_write(words)) disk_.on_write(*now_);
         redis_.store().set_time(wall_us());
         const CounterWatch counters{redis_.store(), words, counters_};
@@ -155,6 +180,11 @@ class SimNode {
     void miss_removal(std::string_view name, Excuse excuse) {
         if (!name.empty()) mishaps_.emplace(name, Mishap{excuse, *now_, 0, Mishap::endless});
     }
+    /// Records that a former server has had a request with this token, whose holder may trust it for so long.
+    void note_former_server(std::string_view token, milliseconds trust) {
+        const std::int64_t until = wall_us() - (time_.set_by - trust).count();
+        if (!token.empty()) mishaps_.emplace(token, Mishap{Excuse::former_server, *now_, until, 0});
+    }
     /// Returns the excuse of a suitable mishap that is in effect for `name` now, or so much later.
     template <class Suits>
     [[nodiscard]] std::optional<Excuse> excuse_for(std::string_view name, Suits suits,
@@ -182,7 +212,10 @@ class SimNode {
     void hang(Instant until) noexcept { hung_until_ = std::max(hung_until_, until); }
     void refuse(Instant until) noexcept { refuses_until_ = std::max(refuses_until_, until); }
     void fill(Instant until) noexcept { full_until_ = std::max(full_until_, until); }
-    void demote(Instant until) noexcept { replica_until_ = std::max(replica_until_, until); }
+    void demote(Instant until) {
+        replica_until_ = std::max(replica_until_, until);
+        redis_.history.promotion = std::to_string(replica_until_.count());
+    }
     void forbid_channels(Instant until) noexcept { no_channels_until_ = std::max(no_channels_until_, until); }
     void forbid_queues(Instant until) noexcept { no_queues_until_ = std::max(no_queues_until_, until); }
     void set_clock_by(std::chrono::microseconds amount) noexcept { time_.set_by += amount; }
@@ -201,6 +234,24 @@ class SimNode {
         }
     }
 
+    /// Evicts the keys that the bits of `picks` choose. Only an `allkeys` policy takes those without a ttl.
+    void evict(std::uint64_t picks, bool takes_all_keys) {
+        std::vector<std::string> keys;
+        for (const auto& [key, entry] : redis_.entries_at(wall_us())) {
+            picks = std::rotr(picks, 1);
+            if ((picks & 1U) != 0 && (takes_all_keys || entry.expires_ms != ModelStore::forever_ms))
+                keys.push_back(key);
+        }
+        for (const std::string& key : keys) redis_.store().erase(key);
+        redis_.history.evictions += 1 + std::ssize(keys);  // one was somebody else's
+    }
+
+    void save_snapshot() { snapshot_ = redis_.store(); }
+    void load_snapshot() {
+        redis_.store().forget_all();
+        if (snapshot_) redis_.store() = *snapshot_;
+    }
+
     /// Crashes may overlap. The node comes back when the last one ends.
     void go_down() noexcept {
         ++down_;
@@ -212,11 +263,16 @@ class SimNode {
     }
     /// The next process will have been running for a long time.
     void expect_old_process() noexcept { is_next_old_ = true; }
+    /// The next process will have been a replica.
+    void expect_promoted_process() noexcept { is_next_promoted_ = true; }
     /// Starts a new process that serves the same data.
     void be_replaced() noexcept {
         ++run_;
         started_us_ = wall_us() - (std::exchange(is_next_old_, false) ? old_us : 0);
         redis_.forget_scripts();
+        redis_.history.evictions = 0;
+        if (std::exchange(is_next_promoted_, false)) demote(*now_);
+        if (replica_until_ < *now_) redis_.history.promotion.clear();
     }
 
    private:
@@ -262,6 +318,7 @@ class SimNode {
     }
 
     ModelRedis redis_;
+    std::optional<ModelStore> snapshot_;
     Disk disk_;
     std::multimap<std::string, Mishap, std::less<>> mishaps_;
     CounterRecords counters_;
@@ -272,6 +329,7 @@ class SimNode {
     std::uint32_t run_ = 0;
     int down_ = 0;
     bool is_next_old_ = false;
+    bool is_next_promoted_ = false;
     std::int64_t started_us_ = 0;
     Instant hung_until_{0};
     Instant refuses_until_{0};
@@ -337,6 +395,7 @@ class SimNode {
 }
 
 [[nodiscard]] inline std::string_view token_of(ModelRedis::Words words) noexcept {
+    if (is_about_mark(words)) return "";
     if (words[0] == "SET") return words[2];
     for (const std::string_view word : words.subspan(std::min<std::size_t>(2, words.size()))) {
         if (word.size() == 40 || word.starts_with("a:")) return word;  // see Plan::options_of()
@@ -365,7 +424,11 @@ class SimNode {
     using Kind = ModelReply::Kind;
     if (reply.kind == Kind::nil) return "nil";
     if (reply.kind == Kind::integer) return std::to_string(reply.integer);
-    if (reply.kind != Kind::array) return reply.text;
+    if (reply.kind != Kind::array) {
+        std::string text = reply.text;
+        std::ranges::replace(text, '\n', '|');
+        return text;
+    }
     std::string text = "[";
     for (const std::int64_t element : reply.elements) text.append(" ").append(std::to_string(element));
     return text.append(" ]");

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/protocol/failover_margin.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/observer.hpp"
 #include "redlock/options.hpp"
@@ -52,6 +53,10 @@ struct Fault {
         unsubscribe,     ///< a subscriber's connection closes; the node may not notice
         forbid,          ///< a node forbids the channels or the queues for a while
         demote,          ///< a node is a replica for a while
+        evict,      ///< a node evicts the keys that the bits of `links` pick; if `amount` is 1, also those
+                    ///< without a ttl
+        snapshot,   ///< a node saves its data for the next roll_back
+        roll_back,  ///< a node goes back to its last snapshot; `amount` is a RollBack
         // The next kinds occur only at Depth::streams.
         dead,       ///< a connection acknowledges everything but delivers nothing
         hang_up,    ///< a node closes connections for a while: before, during or after the login
@@ -65,13 +70,17 @@ struct Fault {
         loss,       ///< a set of links loses `amount` percent of its packets for a while
         forget,  ///< a middlebox forgets the connections on a set of links; if `amount` is 1, it resets them
         throttle,  ///< for a while, a client pauses again and again for `amount` microseconds
+        renamed,   ///< a node's name moves to an empty spare, and the former server goes on
         // Only schedules in which locks must be kept have the remaining kinds.
         slow_disk,   ///< for a while, each fsync of a node takes `amount` microseconds; see Disk
         low_rate,    ///< for a while, a node needs `amount` microseconds for each request; see WorkQueue
         stale_keys,  ///< a node has a dead holder's keys in place of its locks, and they last a while
         detour,      ///< from now on, a node is `amount` microseconds farther away
     };
-    static constexpr std::size_t kind_count = 38;
+    static constexpr std::size_t kind_count = 42;
+    /// How a snapshot comes back. In a full sync, the process is a replica for a while, and keeps its
+    /// connections.
+    enum class RollBack : std::uint8_t { restart, failover, full_sync };
     /// These kinds occur only at Depth::messages, because TCP neither repeats nor drops data, and
     /// large schedules have no other depth.
     [[nodiscard]] static constexpr bool is_of_messages(Kind kind) noexcept {
@@ -97,7 +106,17 @@ struct Fault {
 
     [[nodiscard]] bool loses_data() const noexcept {
         return kind == Kind::crash_lose || kind == Kind::crash_undo || kind == Kind::failover ||
-               kind == Kind::resync || kind == Kind::migration;
+               kind == Kind::resync || kind == Kind::migration || kind == Kind::evict ||
+               kind == Kind::roll_back || kind == Kind::renamed;
+    }
+
+    /// Returns true if the node's mark may not survive it.
+    [[nodiscard]] bool may_begin_pause() const noexcept {
+        return loses_data() || kind == Kind::crash_keep || kind == Kind::demote || kind == Kind::moved;
+    }
+
+    [[nodiscard]] bool is_full_sync() const noexcept {
+        return kind == Kind::roll_back && static_cast<RollBack>(amount) == RollBack::full_sync;
     }
 
     /// The variant of `refuse` in which the node is full, and refuses only what needs memory.
@@ -138,6 +157,9 @@ struct Fault {
                                                                     "subscription lost",
                                                                     "NOPERM for calls",
                                                                     "replica for a while",
+                                                                    "eviction",
+                                                                    "snapshot",
+                                                                    "back to a snapshot",
                                                                     "connection dead",
                                                                     "hang-ups",
                                                                     "too many clients",
@@ -150,6 +172,7 @@ struct Fault {
                                                                     "packets lost",
                                                                     "connections forgotten",
                                                                     "client throttled",
+                                                                    "name moves",
                                                                     "slow disk",
                                                                     "low rate",
                                                                     "a dead holder's keys",
@@ -190,7 +213,8 @@ struct Wiring {
     struct Node {
         Way way = Way::numeric;
         std::vector<Decoy> decoys{};
-        bool has_decoys_first = false;  ///< the lookup returns the decoys first
+        bool has_decoys_first = false;    ///< the lookup returns the decoys first
+        bool has_many_addresses = false;  ///< each lookup returns another address of its server
         Denied denied = Denied::nothing;
         bool expires_early = false;  ///< keys expire in their last millisecond, not after it
         Seeds seeds = Seeds::addresses;
@@ -204,6 +228,12 @@ struct Wiring {
             return std::find(node.decoys.begin(), node.decoys.end(), Decoy::is_replica) != node.decoys.end();
         });
     }
+    [[nodiscard]] bool has_cluster() const noexcept {
+        return std::ranges::contains(nodes, Way::cluster, &Node::way);
+    }
+    void give_many_addresses() {
+        for (Node& node : nodes) node = {.way = Way::name, .has_many_addresses = true};
+    }
     /// Returns true if the node can never vote.
     [[nodiscard]] bool is_useless(std::size_t node) const noexcept {
         return node < nodes.size() && nodes[node].denied >= Denied::scripts;
@@ -214,7 +244,6 @@ struct Wiring {
     std::uint32_t db = 0;
     std::size_t socket_room = 65536;  ///< bytes that a socket buffers until the peer reads
     std::size_t piece_max = 65536;    ///< the most bytes that arrive together
-    bool has_old_marks = false;       ///< earlier clients have marked the nodes (R43)
     bool has_zombies = false;         ///< a replaced master of a cluster goes on for a while
     bool rests_when_idle = false;     ///< a client stops reading once all its calls have finished
 };
@@ -314,7 +343,9 @@ struct Plan {
     bool reads_in_groups = false;    ///< several readers of a client renew one token
     bool decides = false;            ///< RetryPolicy::decide chooses the delays, and may be slow
     bool holds_to_the_end = false;   ///< every lease lasts ttl_max and is held until it expires
-    bool hides_run_ids = false;      ///< INFO is forbidden, so connections cannot kill their predecessors
+    bool hides_run_ids = false;      ///< so connections cannot kill their predecessors; see forbids_info()
+    bool has_old_marks = true;       ///< earlier clients have marked the nodes (R43)
+    bool may_evict = false;          ///< the nodes have an eviction policy
     bool ends_with_race = false;     ///< a race follows, in a separate world
     std::optional<Instant> race_at;  ///< if set, all clients race by making one attempt at this time
     std::uint32_t race_permits = 0;  ///< the race is for this many permits, not for a lock
@@ -352,6 +383,25 @@ struct Plan {
         return std::any_of(faults.begin(), faults.end(), [=](const Fault& f) { return f.kind == kind; });
     }
     [[nodiscard]] bool has_moving_members() const noexcept { return family == Family::moving; }
+    [[nodiscard]] milliseconds quarantine() const noexcept { return detail::quarantine_of(options); }
+    [[nodiscard]] bool has_quarantine() const noexcept { return detail::has_quarantine(options); }
+    /// With a quarantine, a node that refuses INFO never votes. So there it only leaves out the run ID.
+    [[nodiscard]] bool forbids_info() const noexcept { return hides_run_ids && !has_quarantine(); }
+    /// Returns how long one pause may last on any clock, or 0 if there can be none.
+    [[nodiscard]] milliseconds longest_pause() const {
+        if (!has_quarantine() || (has_old_marks && std::ranges::none_of(faults, &Fault::may_begin_pause)))
+            return {};
+        // A pause ends by the slower of a client's two clock readings, and a wait by the faster.
+        return (quarantine() + (wiring.has_cluster() ? detail::least_failover_margin : milliseconds{0})) * 9 /
+               8;
+    }
+    /// Stale data that returns with the same mark is unsafe. So is a loss without a quarantine.
+    [[nodiscard]] bool is_safe_from(const Fault& fault) const noexcept {
+        const bool keeps_mark = fault.kind != Fault::Kind::crash_lose && fault.kind != Fault::Kind::evict;
+        return !fault.loses_data() || (has_quarantine() && !(hides_run_ids && keeps_mark));
+    }
+    /// Returns how long a node must be a replica, so that no client takes its mark for unchanged.
+    [[nodiscard]] Instant shortest_full_sync() const noexcept { return milliseconds{1200} + patience(); }
     [[nodiscard]] bool has_readers() const noexcept { return family == Family::readers; }
 
     /// Most schedules set no option, unless their family or a fault needs one. With this stream, the rare
@@ -414,18 +464,33 @@ struct Plan {
         if (std::any_of(node_ppm.begin(), node_ppm.end(), is_wild)) return false;
         if (std::any_of(client_ppm.begin(), client_ppm.end(), is_wild)) return false;
         if (has(Fault::Kind::clock_forward)) return false;
-        return !may_forget() || (options.restart_quarantine >= ttl_max && !hides_run_ids);
+        return std::ranges::all_of(faults, [this](const Fault& fault) { return is_safe_from(fault); });
     }
 
-    /// Returns true if, up to that time, the wall clocks agree well enough to stand in for a lost counter.
     [[nodiscard]] bool has_true_clocks(Instant until = never) const {
         const auto is_off = [](std::int64_t n) { return n != 0; };
+        return std::ranges::none_of(wall_skew_us, is_off) && std::ranges::none_of(client_ppm, is_off) &&
+               !is_clock_set(until);
+    }
+
+    /// Returns true if, up to that time, the wall clocks agree well enough to stand in for a lost counter. A
+    /// pause makes up for a difference below the quarantine.
+    [[nodiscard]] bool has_near_clocks(Instant until) const {
+        if (!has_quarantine() || !is_sound() || has(Fault::Kind::clock_forward) || has(Fault::Kind::renamed))
+            return has_true_clocks(until);
+        const auto [behind, ahead] = std::ranges::minmax(wall_skew_us);
+        const auto [slowest, fastest] = std::ranges::minmax(client_ppm);
+        const Instant apart =
+            std::chrono::microseconds{ahead - behind} + until / 1'000'000 * (fastest - slowest);
+        return !is_clock_set(until) && apart < std::min(quarantine(), options.fence_ttl) * 9 / 10;
+    }
+
+    [[nodiscard]] bool is_clock_set(Instant until) const {
         const auto sets_clock = [=](const Fault& fault) {
             return fault.at <= until &&
                    (fault.kind == Fault::Kind::client_clock || fault.kind == Fault::Kind::clock_back);
         };
-        return std::ranges::none_of(wall_skew_us, is_off) && std::ranges::none_of(client_ppm, is_off) &&
-               std::ranges::none_of(faults, sets_clock);
+        return std::ranges::any_of(faults, sets_clock);
     }
 
     /// Makes a node full. If it `is_emptied` first, holders cannot put their keys back.
@@ -461,6 +526,25 @@ struct Plan {
     return fault;
 }
 
+/// Adds a loss of data of this kind at one node, and draws its variant. A roll-back gets its snapshot.
+inline void add_loss(Plan& plan, Fault fault, Random& random) {
+    using Kind = Fault::Kind;
+    if (fault.kind == Kind::crash_undo) fault.amount = random.between(1, 6);
+    if (fault.kind == Kind::crash_lose) fault.amount = random.between(-1, 1);
+    if (fault.is_flush() || fault.kind == Kind::evict) fault.lasts = {};
+    if (fault.kind == Kind::evict) {
+        fault.links = random.chance(50) ? ~std::uint64_t{0} : random.next();
+        fault.amount = random.one_in(4) ? 1 : 0;
+        plan.may_evict = true;
+    }
+    if (fault.kind == Kind::roll_back) {
+        fault.amount = random.between(0, 2);
+        const Instant saved_at = random.between(Instant{0}, fault.at);
+        plan.faults.push_back({.kind = Kind::snapshot, .at = saved_at, .node = fault.node});
+    }
+    plan.faults.push_back(fault);
+}
+
 /// Generates a random plan from a seed.
 class Planner {
    public:
@@ -474,6 +558,7 @@ class Planner {
     [[nodiscard]] Plan draw() {
         draw_size();
         draw_times();
+        draw_quarantine();
         draw_clocks();
         draw_faults();
         draw_slews();
@@ -482,6 +567,9 @@ class Planner {
         if (Random random{plan_.seed, 5002}; !plan_.keeps_defaults() && random.one_in(3))
             plan_.options.quorum_timeout = random.spread(milliseconds{1}, milliseconds{2000});
         if (plan_.family == Family::native) draw_native_deletes();
+        for (Fault& fault : plan_.faults) {
+            if (fault.is_full_sync()) fault.lasts += plan_.shortest_full_sync();
+        }
         return std::move(plan_);
     }
 
@@ -547,6 +635,17 @@ class Planner {
         plan_.tail_max = random_.spread(milliseconds{10}, milliseconds{2000});
     }
 
+    /// A short quarantine is below some ttls, and above others.
+    void draw_quarantine() {
+        Random random{plan_.seed, 5005};
+        const milliseconds brief = std::max(milliseconds{1000}, random.spread(plan_.ttl / 8, plan_.ttl_max));
+        if (!plan_.keeps_defaults())
+            plan_.options.restart_quarantine = random.one_in(4) ? milliseconds{0} : brief;
+        if (plan_.broken == Broken::memory) plan_.options.restart_quarantine = milliseconds{0};
+        plan_.has_old_marks = !random.one_in(24);
+        plan_.may_evict = random.one_in(8);
+    }
+
     void draw_clocks() {
         const bool is_wild = plan_.broken == Broken::drift;
         const std::int64_t bound = is_wild ? 100'000 : random_.chance(50) ? 5000 : 0;
@@ -569,12 +668,13 @@ class Planner {
         for (auto& ppm : working(plan_.slew_ppm)) ppm = draw_drift(steepest_slew_ppm);
     }
 
-    /// Exposes a quarantine that ends early: nodes lose a lease right after granting it, the quarantine is
-    /// exactly as long as the lease, and other clients retry constantly. Drawn last, so that other plans do
-    /// not change.
+    /// Exposes a quarantine that ends early: nodes lose a lease right after granting it, the lease lasts
+    /// as long as the quarantine or longer, and other clients retry constantly.
     void draw_tight_quarantine() {
         Options& options = plan_.options;
-        if (options.restart_quarantine.value_or(milliseconds{0}).count() == 0 || random_.chance(50)) return;
+        if (!plan_.may_forget() || !plan_.has_quarantine() || plan_.ttl_max < milliseconds{1000}) return;
+        if (random_.chance(50)) return;
+        options.restart_quarantine = plan_.ttl_max / random_.spread(1, 4);
         plan_.holds_to_the_end = true;
         if (random_.chance(50)) plan_.faults.clear();
         for (auto& ppm : working(plan_.slew_ppm)) ppm = draw_drift(steepest_slew_ppm);
@@ -585,6 +685,7 @@ class Planner {
             Fault fault{.kind = Kind::crash_lose, .node = node};
             fault.at = random_.spread(Instant{milliseconds{1}}, Instant{plan_.ttl_max} / 8);
             fault.lasts = random_.spread(Instant{milliseconds{1}}, Instant{plan_.ttl_max} / 8);
+            if (random_.one_in(3)) fault.flush_in_place();
             plan_.faults.push_back(fault);
         }
     }
@@ -632,18 +733,26 @@ class Planner {
         if (random_.one_in(4)) add(Kind::demote, random_.between(1, 3));
     }
 
+    /// A loss hits one node, or most of them at once.
     void draw_forgetting() {
         const bool is_careless = plan_.broken == Broken::memory;
-        if (!is_careless && !random_.one_in(5)) return;
-        const Kind kind = random_.chance(50) ? Kind::crash_lose : Kind::crash_undo;
-        add(kind, random_.between(1, 4));
-        if (is_careless) return;
-        plan_.hides_run_ids = false;
-        plan_.options.restart_quarantine = plan_.ttl_max;
-        draw_late_starts();
+        if (!is_careless && (!plan_.has_quarantine() || !random_.one_in(4))) return;
+        constexpr std::array kinds{Kind::crash_lose, Kind::crash_lose, Kind::crash_undo, Kind::evict,
+                                   Kind::roll_back};
+        for (std::int64_t left = random_.between(1, 3); left > 0; --left) {
+            Fault fault = place_fault(kinds[random_.below(kinds.size())], plan_, random_);
+            if (!is_careless && !plan_.is_safe_from(fault)) plan_.hides_run_ids = false;
+            if (random_.chance(50)) fault.lasts = random_.spread(Instant{milliseconds{1}}, fault.lasts);
+            const std::uint32_t first = fault.node;
+            const bool hits_most = random_.chance(40);
+            for (fault.node = 0; fault.node < plan_.node_count; ++fault.node) {
+                if (fault.node == first || (hits_most && random_.chance(85))) add_loss(plan_, fault, random_);
+            }
+        }
+        if (!is_careless) draw_late_starts();
     }
 
-    /// A client that first connects after a restart can detect the restart only from the node's uptime.
+    /// A client that first connects after a restart can detect the restart only from the node's mark.
     void draw_late_starts() {
         if (!random_.chance(50)) return;
         for (std::uint32_t c = 1; c < plan_.client_count; ++c) {
@@ -662,7 +771,6 @@ class Planner {
         if (is_of_links) fault.links = draw_links();
         const bool has_ways = kind == Kind::unsubscribe || kind == Kind::forbid || kind == Kind::client_crash;
         if (has_ways) fault.amount = random_.between(0, 1);
-        if (kind == Kind::crash_undo) fault.amount = random_.between(1, 6);
         if (kind == Kind::clock_forward || kind == Kind::clock_back) {
             const auto longest = std::chrono::microseconds{plan_.ttl_max};
             fault.amount = random_.spread(std::chrono::microseconds{1000}, longest).count();

@@ -39,6 +39,7 @@ enum class Property : std::uint8_t {
     no_starvation,    ///< busy processes let a waiter of another process have its turn, however far away
     survives,         ///< with a healthy majority, calls get through the ordinary troubles of a network
     covered,          ///< a quorum keeps a valid lease's keys until its end
+    pauses,           ///< a pause keeps new locks out for its time, and calls fail or wait as R81 says
     running,          ///< the simulation terminates
 };
 
@@ -72,6 +73,7 @@ enum class Property : std::uint8_t {
         case Property::no_starvation: return "no_starvation";
         case Property::survives: return "survives";
         case Property::covered: return "covered";
+        case Property::pauses: return "pauses";
         case Property::running: return "running";
     }
     return {};

@@ -23,6 +23,7 @@
 #include "sim/fair_plan.hpp"
 #include "sim/grant_plan.hpp"
 #include "sim/keep_plan.hpp"
+#include "sim/loss_plan.hpp"
 #include "sim/network_plan.hpp"
 #include "sim/plan.hpp"
 #include "sim/race.hpp"
@@ -63,6 +64,7 @@ Plan draw(const Schedule& schedule) {
     if (schedule.family == Family::granting) return GrantPlanner{schedule}.draw();
     if (schedule.family == Family::network) return NetworkPlanner{schedule}.draw();
     if (schedule.family == Family::fairness) return FairPlanner{schedule}.draw();
+    if (schedule.family == Family::losses) return LossPlanner{schedule}.draw();
     Plan plan = Planner{schedule}.draw();
     return schedule.depth == Depth::streams ? deep::Planner{std::move(plan)}.draw() : plan;
 }

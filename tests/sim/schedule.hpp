@@ -22,10 +22,11 @@ enum class Family : std::uint8_t {
     large,     ///< thousands of renewed locks must be kept; see LargePlanner
     network,   ///< calls must survive the troubles of TCP; see NetworkPlanner
     fairness,  ///< busy processes must not starve a waiter; see FairPlanner
+    losses,    ///< all nodes may lose their data at once; see LossPlanner
 };
-inline constexpr std::array<std::string_view, 10> family_names{"plain",   "native",   "clusters", "readers",
+inline constexpr std::array<std::string_view, 11> family_names{"plain",   "native",   "clusters", "readers",
                                                                "keeping", "granting", "moving",   "large",
-                                                               "network", "fairness"};
+                                                               "network", "fairness", "losses"};
 
 /// How much library code runs: everything above the Transport, or everything above the connections' byte
 /// streams.
@@ -36,7 +37,7 @@ enum class Broken : std::uint8_t {
     none,
     drift,   ///< clocks run at speeds beyond what drift_factor covers
     jump,    ///< nodes' wall clocks are set forward
-    memory,  ///< nodes lose data, and no quarantine is set
+    memory,  ///< nodes lose data, and the quarantine is 0
 };
 inline constexpr std::array<std::string_view, 4> broken_names{"none", "drift", "jump", "memory"};
 

@@ -59,6 +59,7 @@ class ShorteningPlanner {
     void leave_raise_pending(Plan::Shortening& shortening) {
         const Instant extends_at = shortening.at;
         shortening.raises_at = extends_at;
+        plan_.options.restart_quarantine = milliseconds{0};
         shortening.at += plan_.ttl / 8;  // after the raise's patience
         plan_.faults.push_back(
             {.kind = Kind::crash_lose, .at = extends_at - 2 * Plan::Shortening::rivals_lead});

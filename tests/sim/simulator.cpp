@@ -27,8 +27,8 @@ constexpr const char* usage = R"(usage: redlock_simulator [option...]
 
 Runs schedules until one violates a property. With --seed alone, it runs one and prints its timeline.
 
-  --family NAME     plain (the default), native, readers, keeping, granting, fairness, clusters, moving, network
-                    or large; "all" mixes all but large, with and without --deep
+  --family NAME     plain (the default), native, readers, keeping, granting, fairness, losses, clusters, moving,
+                    network or large; "all" mixes all but large, with and without --deep
   --deep            also simulate the connections, byte by byte; clusters, moving and network always do
   --seed N          begin with this seed (1); "fresh" draws one
   --schedules N     run N schedules (20000); deep ones take 5 to 20 times as long, and large ones 500 times
@@ -37,7 +37,7 @@ Runs schedules until one violates a property. With --seed alone, it runs one and
   --mark NAME       list the schedules that reach this REDLOCK_MARK
   --break WHAT      break an assumption of the algorithm: drift, jump (of nodes' clocks) or memory;
                     then exclusion may fail, and the seeds where it does are reported. Not for keeping,
-                    granting, fairness, network or large
+                    granting, fairness, losses, network or large
   --help
 
 docs/internals/correctness.md explains the families and the properties. The exit status is 1 if a property is
@@ -93,11 +93,11 @@ void check(const Command& command) {
     if (command.is_mixed && first.depth == Depth::streams) leave("--family all includes --deep");
     const bool has_own_faults = first.family == Family::keeping || first.family == Family::granting ||
                                 first.family == Family::large || first.family == Family::network ||
-                                first.family == Family::fairness;
+                                first.family == Family::fairness || first.family == Family::losses;
     if (first.family == Family::large && first.depth == Depth::streams)
         leave("large schedules have no --deep");
     if (first.broken != Broken::none && (command.is_mixed || has_own_faults))
-        leave("--break does not work with keeping, granting, fairness, network and large schedules");
+        leave("--break does not work with keeping, granting, fairness, losses, network and large schedules");
     if (!command.mark.empty() && !has_assertions) leave("--mark needs a build with REDLOCK_ASSERTIONS");
 }
 
@@ -154,9 +154,7 @@ void print(const Plan& plan) {
     std::printf("nodes %u, clients %u, ttl %lld ms, node_timeout %lld ms, fencing %s, quarantine %lld ms\n",
                 plan.node_count, plan.client_count, static_cast<long long>(plan.ttl.count()),
                 static_cast<long long>(plan.options.node_timeout.count()),
-                plan.options.fencing ? "on" : "off",
-                static_cast<long long>(
-                    plan.options.restart_quarantine.value_or(std::chrono::milliseconds{0}).count()));
+                plan.options.fencing ? "on" : "off", static_cast<long long>(plan.quarantine().count()));
     std::printf("%zu faults, operations %u of each worker, workers", plan.faults.size(),
                 plan.operation_count);
     for (std::uint32_t c = 0; c < plan.client_count; ++c) std::printf(" %u", plan.worker_count[c]);
@@ -210,7 +208,8 @@ std::vector<Series> series_of(const Command& command) {
             series(Family::granting, Depth::messages, 24), series(Family::granting, Depth::streams, 2),
             series(Family::fairness, Depth::messages, 10), series(Family::fairness, Depth::streams, 1),
             series(Family::clusters, Depth::streams, 1),   series(Family::moving, Depth::streams, 1),
-            series(Family::network, Depth::streams, 4)};
+            series(Family::network, Depth::streams, 4),    series(Family::losses, Depth::messages, 3),
+            series(Family::losses, Depth::streams, 1)};
 }
 
 /// Gives each series its turn, until one fails or the command's count or time is reached.

@@ -72,7 +72,7 @@ class Survivor {
             expect(is_extended, "an extension");
         }
         co_await sleep_until(call.at + call.hold);
-        expect(lease->remaining(client_.engine_.now()).count() > 0, "keeping the lock");
+        expect(lease->owned_for(client_.engine_.now()).count() > 0, "keeping the lock");
         if (plan_.exits) {
             kept_ = std::move(lease);
         } else {

@@ -81,13 +81,13 @@ class TimelineWriter final : public Hooks {
         std::string_view stream = message.bytes;
         std::vector<std::string_view> parts;
         while (take_request(stream, parts)) {
-            if (!is_about_time(parts)) write(text_of(Request{parts}, names_));
+            if (!is_routine(parts)) write(text_of(Request{parts}, names_));
         }
     }
 
     void on_executed(const Ends& ends, SimNode& node, ModelRedis::Words parts,
                      const ModelReply& reply) override {
-        if (is_about_time(parts)) {
+        if (is_routine(parts)) {
             votes_[ends.connection].emplace_back();
             return;
         }
@@ -151,8 +151,11 @@ class TimelineWriter final : public Hooks {
         std::string text;
     };
 
-    /// TIME is sent along with other requests and is left out of the timeline.
-    [[nodiscard]] static bool is_about_time(ModelRedis::Words parts) { return parts[0] == "TIME"; }
+    /// TIME and the questions about the mark are sent along with other requests, and are left out of the
+    /// timeline.
+    [[nodiscard]] static bool is_routine(ModelRedis::Words parts) {
+        return parts[0] == "TIME" || is_about_mark(parts);
+    }
 
     /// Merges messages that go to or come from several nodes at the same time into one line.
     void add(Line line) {

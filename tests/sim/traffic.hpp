@@ -19,6 +19,7 @@ class Traffic {
     void on_idle() noexcept { idle_at_ = served_; }
 
     void on_served(SimNode& node, ModelRedis::Words words, bool is_refused, std::size_t backlog) {
+        if (is_about_mark(words) && words[0] == "GET") return;  // a witness takes no room
         // The backlog also counts requests that wait for the login, and are never sent.
         if (++served_ - idle_at_ >= backlog / 2) crowded_at_ = served_;
         const std::string_view waiter = waiter_of(words);

@@ -214,7 +214,7 @@ class SimTransport : public detail::TransportBase {
             }
             case Message::Kind::killed: return come_up(node, events);
             case Message::Kind::reply:
-                if (!message.reply.are_texts) port.answer();  // a reply to TIME does not reset the backoff
+                if (events.next_reply_counts(node)) port.answer();
                 return tell(node, message.reply, events);
             default: return fail(node, Vote::unreachable, "the node closed the connection", events);
         }

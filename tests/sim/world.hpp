@@ -22,6 +22,7 @@
 #include "sim/keeper.hpp"
 #include "sim/kept_locks.hpp"
 #include "sim/large_keeper.hpp"
+#include "sim/loss_worker.hpp"
 #include "sim/outcome.hpp"
 #include "sim/plan.hpp"
 #include "sim/quiet_repairs.hpp"
@@ -77,6 +78,7 @@ class World {
 
     void live() {
         if (plan_.race_at) return race();
+        if (plan_.family == Family::losses) return lose();
         if (plan_.shortening) return shorten(*plan_.shortening);
         if constexpr (requires(typename Floor::Transport& deep) { deep.block_with(nullptr); }) {
             if (plan_.family == Family::network) return survive();
@@ -176,6 +178,14 @@ class World {
         if (!history_.violation()) check_orphans();
     }
 
+    void lose() {
+        plan_faults();
+        for (Client& client : clients_) loss_workers_.emplace_back(client, kept_).start();
+        live_with_faults();
+        if (!history_.violation()) settle();
+        if (!history_.violation()) check_orphans();
+    }
+
     void race() {
         for (Client& client : clients_) client.start_racing();
         live_with_faults();
@@ -201,7 +211,8 @@ class World {
 
     void live_with_faults() {
         const Instant faults_end = plan_.faults_end();
-        const Instant latest = faults_end + 100 * plan_.ttl_max + std::chrono::minutes{1};
+        const Instant latest =
+            faults_end + 100 * plan_.ttl_max + 20 * plan_.longest_pause() + std::chrono::minutes{1};
         for (std::uint32_t c = 0; c < clients_.size(); ++c) step(c);
         while (!history_.violation() && !(are_all_done() && now_ >= faults_end)) {
             if (queue_.empty()) {
@@ -297,15 +308,9 @@ class World {
         return excuse ? excuse : given(plan_.broken == Broken::drift, Excuse::broken_on_purpose);
     }
 
-    /// Returns the longest time that a node may be excluded. A replacement or promotion is noticed only by
-    /// the first write, which may come after an earlier quarantine.
-    [[nodiscard]] milliseconds longest_quarantine() const {
-        const bool is_promoted = plan_.depth == Depth::streams &&
-                                 (plan_.has(Fault::Kind::demote) || plan_.has(Fault::Kind::resync));
-        const int times =
-            plan_.has(Fault::Kind::failover) || plan_.has(Fault::Kind::migration) || is_promoted ? 2 : 1;
-        return times * plan_.options.restart_quarantine.value_or(std::chrono::milliseconds{0}) * 10 / 9;
-    }
+    /// Returns the longest time that a node may be excluded. A client that has seen another mark begins the
+    /// pause again, and may come only at the end of the first.
+    [[nodiscard]] milliseconds longest_quarantine() const { return 2 * plan_.longest_pause(); }
 
     /// A client whose wall clock is far from the nodes' gets no lock, so that fault must end too.
     void synchronise_clocks() {
@@ -320,7 +325,6 @@ class World {
         for (SimNode& node : network_.nodes()) now_ = std::max(now_, node.last_expiry());
         // Requests that were lost in flight might have created keys too.
         if (plan_.hoards) now_ += 2 * Plan::hoard_ttl;
-        // A quarantine is measured by the slower of a client's two clock readings, and a wait by the faster.
         const milliseconds bound =
             longest_quarantine() + 3 * plan_.options.retry.cap + plan_.options.connect_timeout +
             2 * plan_.options.reconnect_max +
@@ -461,16 +465,15 @@ class World {
         client.wake_at = std::max(wake_at, now_);
     }
 
-    /// Keeping schedules let nodes forget and vote on, and rely on repairs. Those are too slow for a new
-    /// lock.
+    /// Keeping schedules let clocks jump, and let nodes without a quarantine forget. They rely on repairs,
+    /// which are too slow for a new lock.
     [[nodiscard]] Blame blame_for(const Fault& fault) const {
         using Kind = Fault::Kind;
         if (fault.kind == Kind::clock_back) return {Excuse::clock_set_back};
-        const bool goes_back =
-            fault.kind == Kind::crash_undo || fault.kind == Kind::failover || fault.kind == Kind::resync;
+        const bool goes_back = fault.kind == Kind::crash_undo || fault.kind == Kind::failover ||
+                               fault.kind == Kind::resync || fault.kind == Kind::roll_back;
         const bool votes_on =
-            fault.kind == Kind::clock_forward || fault.is_flush() ||
-            ((goes_back || fault.kind == Kind::crash_lose) && !plan_.options.restart_quarantine);
+            fault.kind == Kind::clock_forward || (fault.loses_data() && !plan_.has_quarantine());
         return {given(goes_back, Excuse::old_data),
                 given(votes_on && plan_.family == Family::keeping, Excuse::new_lock_forgotten)};
     }
@@ -496,6 +499,9 @@ class World {
                 }
                 queue_.add(until, Event::Kind::fault_end, index);
                 break;
+            case Kind::evict: node.evict(fault.links, fault.amount == 1); break;
+            case Kind::snapshot: node.save_snapshot(); break;
+            case Kind::roll_back: roll_back(fault, index); break;
             case Kind::hang: node.hang(until); break;
             case Kind::slow_disk:
                 node.disk().slow_down(std::chrono::microseconds{fault.amount}, until);
@@ -517,6 +523,16 @@ class World {
             default:
                 if (const auto woken = network_.begin(fault, until)) step(*woken);
         }
+    }
+
+    void roll_back(const Fault& fault, std::uint32_t index) {
+        SimNode& node = network_.nodes()[fault.node];
+        if (!fault.is_full_sync()) network_.crash(fault.node);
+        node.load_snapshot();
+        if (fault.is_full_sync()) return node.demote(now_ + fault.lasts);
+        if (static_cast<Fault::RollBack>(fault.amount) == Fault::RollBack::failover)
+            node.expect_promoted_process();
+        queue_.add(now_ + fault.lasts, Event::Kind::fault_end, index);
     }
 
     void end(const Fault& fault) {
@@ -550,6 +566,7 @@ class World {
     std::deque<FairCaller<Client>> fair_callers_;
     std::optional<Survivor<Client>> survivor_;
     std::deque<Shortener<Client>> shorteners_;
+    std::deque<LossWorker<Client>> loss_workers_;
     std::deque<Client> clients_;
     Outcome outcome_;
 };

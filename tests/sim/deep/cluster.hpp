@@ -44,6 +44,7 @@ class Cluster {
         on_restart();
     }
 
+    [[nodiscard]] std::uint32_t master() const noexcept { return owners_.back().member; }
     [[nodiscard]] std::string history() const { return detail::joined({histories_}); }
     /// Returns the replication ID that a member drew at its last promotion, or an empty string.
     [[nodiscard]] const std::string& promotion_of(std::uint32_t member) const {
@@ -196,7 +197,8 @@ class Cluster {
     [[nodiscard]] static Words keys_of(Words words) {
         if (words[0].starts_with("EVAL"))
             return words.subspan(3, static_cast<std::size_t>(ModelStore::number(words[2])));
-        return words[0] == "SET" || is_native_delete(words[0]) ? words.subspan(1, 1) : Words{};
+        return words[0] == "SET" || words[0] == "GET" || is_native_delete(words[0]) ? words.subspan(1, 1)
+                                                                                    : Words{};
     }
 
     [[nodiscard]] ModelReply redirect(std::string_view code, std::uint32_t member) const {

@@ -45,7 +45,7 @@ struct Lookup {
     std::optional<std::uint32_t> member;  ///< set if the name is that of one member of a cluster
     std::optional<Outcome> result{};
 
-    [[nodiscard]] const std::optional<Outcome>& outcome() const noexcept { return result; }
+    [[nodiscard]] const Outcome* outcome() const noexcept { return result ? &*result : nullptr; }
     template <class WakeUp>
     void wake_when_done(const WakeUp& /*unused: the world steps the client*/) const noexcept {}
 };
@@ -58,15 +58,14 @@ class Network {
         for (std::uint32_t n = 0; n < plan.node_count; ++n) {
             nodes_.emplace_back(n, Pace{plan.node_ppm[n]}, now, plan.native_deletes[n]);
             if (plan.wiring.nodes[n].expires_early) nodes_.back().redis().store().expire_early();
-            servers_.emplace_back(nodes_.back(), plan.wiring, plan.wiring.nodes[n].denied, plan.hides_run_ids,
+            servers_.emplace_back(nodes_.back(), plan.wiring, plan.wiring.nodes[n].denied, what_info_hides(),
                                   now, Random{plan.seed, 2000 + n});
             if (is_cluster(n))
                 servers_.back().cluster.emplace(n, plan.wiring.nodes[n], nodes_.back(), now,
                                                 Random{plan.seed, 6000 + n});
-            if (plan.wiring.has_old_marks) put_old_mark(n);
-        }
-        if (plan.has(Fault::Kind::crash_undo) || plan.has(Fault::Kind::failover)) {
-            for (SimNode& node : nodes_) node.redis().store().keep_journal();
+            const std::optional<Cluster>& cluster = servers_.back().cluster;
+            nodes_.back().set_up(plan, plan.wiring.has_cluster() ? Cluster::tag : "",
+                                 cluster ? detail::joined({"member", cluster->master()}) : "");
         }
     }
 
@@ -122,6 +121,10 @@ class Network {
         if (is_cluster(connection.node)) connection.dialled = std::exchange(connection.place, 0);
         connection.server =
             now_ < moved_until_[connection.node] ? (connection.node + 1) % plan_.node_count : connection.node;
+        if (connection.place == 0 || connection.place >= first_alias) {
+            connection.is_former = formers_[connection.server] && connection.place < first_new_place;
+            connection.place = 0;
+        }
         if (auto excess = connects_.add(client, connection.node, now_))
             report(Property::few_connects, *excess);
         post_to_server(id, {Piece::Kind::open});
@@ -233,6 +236,7 @@ class Network {
             case Kind::moved:
                 server.cluster ? move_member(fault) : void(moved_until_[fault.node] = until);
                 break;
+            case Kind::renamed: move_name(fault.node); break;
             case Kind::unknown: unknown_until_[fault.node] = until; break;
             default: break;
         }
@@ -251,7 +255,8 @@ class Network {
         nodes_[node].go_down();
         servers_[node].replace_process();
         for (ConnectionId id = 0; id < connections_.size(); ++id) {
-            if (connections_[id].server == node && connections_[id].place == 0) end_both(id);
+            const Connection& connection = connections_[id];
+            if (connection.server == node && connection.place == 0 && !connection.is_former) end_both(id);
         }
     }
 
@@ -280,6 +285,17 @@ class Network {
 
    private:
     static constexpr std::size_t whole = 65536;
+    /// The places of a server with many addresses, and those after its name has moved.
+    static constexpr std::size_t first_alias = 10;
+    static constexpr std::size_t alias_count = 6;
+    static constexpr std::size_t first_new_place = first_alias + alias_count;
+    /// The server that a node's name has left.
+    struct Former {
+        Former(SimNode data, const Server& original)
+            : node{std::move(data)}, server{original.copy_for(node)} {}
+        SimNode node;
+        Server server;
+    };
     enum class Stage : std::uint8_t { connecting, connected, ended };
     enum class Cut : std::uint8_t { both_ends, silent };
     struct Piece {
@@ -310,6 +326,7 @@ class Network {
         std::optional<std::uint32_t> member{};  ///< who had that address when the connection arrived
         Stage stage = Stage::connecting;
         int error = 0;
+        bool is_former = false;  ///< it leads to the Former of `server`
         bool was_connected = false;
         bool is_client_open = true;
         bool is_dead = false;
@@ -328,13 +345,23 @@ class Network {
         return plan_.wiring.nodes[node].way == Wiring::Way::cluster;
     }
 
-    void put_old_mark(std::uint32_t node) {
-        const std::optional<Cluster>& cluster = servers_[node].cluster;
-        const std::int64_t since = nodes_[node].wall_us() / 1'000'000 - 86'400;
-        nodes_[node].redis().store().put(
-            detail::meta_key(cluster ? Cluster::tag : "", "redlock-", "since"),
-            detail::joined({"since ", since, " in ", cluster ? cluster->history() : "any"}),
-            ModelStore::forever_ms);
+    [[nodiscard]] Server::Hides what_info_hides() const noexcept {
+        if (plan_.forbids_info()) return Server::Hides::everything;
+        return plan_.hides_run_ids ? Server::Hides::run_id : Server::Hides::nothing;
+    }
+
+    [[nodiscard]] SimNode& node_at(const Connection& connection) {
+        return connection.is_former ? formers_[connection.server]->node : nodes_[connection.server];
+    }
+    [[nodiscard]] Server& server_at(const Connection& connection) {
+        return connection.is_former ? formers_[connection.server]->server : servers_[connection.server];
+    }
+
+    /// Returns the index of an address at which the node's current server answers.
+    [[nodiscard]] std::size_t draw_own_place(const Lookup& lookup) {
+        const std::size_t first = formers_[lookup.node] ? first_new_place : first_alias;
+        if (!plan_.wiring.nodes[lookup.node].has_many_addresses) return formers_[lookup.node] ? first : 0;
+        return first + links_.between(lookup.client, lookup.node).random.below(alias_count);
     }
 
     [[nodiscard]] std::size_t room_of(const Connection& connection) const noexcept {
@@ -458,7 +485,7 @@ class Network {
                 outcome.addresses.push_back(address_of(lookup.node, i + 1));
             }
             const auto own = node.has_decoys_first ? outcome.addresses.end() : outcome.addresses.begin();
-            outcome.addresses.insert(own, address_of(lookup.node, 0));
+            outcome.addresses.insert(own, address_of(lookup.node, draw_own_place(lookup)));
         }
         lookup.result = std::move(outcome);
         has_looked_up_[lookup.client] = true;
@@ -481,7 +508,7 @@ class Network {
 
     void deliver_to_server(ConnectionId id) {
         Connection& connection = connections_[id];
-        SimNode& node = nodes_[connection.server];
+        SimNode& node = node_at(connection);
         if (connection.to_server.pieces.empty()) return;
         const bool is_kernels = connection.to_server.pieces.front().kind == Piece::Kind::open;
         const Instant process_free_at = is_kernels ? Instant{0} : node.free_at();
@@ -502,14 +529,15 @@ class Network {
         if (connection.place > 0) decoy = node.decoys[connection.place - 1];
         if (is_cluster(connection.node)) decoy = find_member(connection);
         if (decoy == Wiring::Decoy::is_silent) return;
-        const bool is_down = connection.place == 0 && !nodes_[connection.server].is_up();
+        const bool is_down = connection.place == 0 && !node_at(connection).is_up();
         if (decoy == Wiring::Decoy::refuses || is_down) return post_to_client(id, {Piece::Kind::reset});
         post_to_client(id, {Piece::Kind::open});
         timeline_.note(now_, "    node ", connection.node, ": accepts client ", connection.client,
                        decoy                                  ? " at another address"
+                       : connection.is_former                 ? " at its former server"
                        : connection.server != connection.node ? ", as another node"
                                                               : "");
-        Server& server = servers_[connection.server];
+        Server& server = server_at(connection);
         connection.session = server.accept(id);
         connection.session->decoy = decoy;
         connection.session->member = connection.member.value_or(0);
@@ -549,7 +577,7 @@ class Network {
 
     void serve(Connection& connection, ConnectionId id) {
         Session& session = *connection.session;
-        Server& server = servers_[connection.server];
+        Server& server = server_at(connection);
         const bool is_late = !connection.is_client_open;
         const bool had_served = session.has_served;
         const bool has_keys = words_[0] == "SET" || (words_[0].starts_with("EVAL") && words_[2] != "0");
@@ -564,16 +592,29 @@ class Network {
         connection.traffic.on_served(nodes_[connection.server], words_, is_refused, plan_.options.backlog);
         if (connection.server != connection.node && !is_refused)
             nodes_[connection.node].miss_removal(removed_by(words_), Excuse::wrong_server);
+        if (connection.is_former) note_former_request(connection.server);
         if (!had_served && session.has_served) connects_.forgive(connection.client, connection.node);
         if (answer.kills) answer.bytes = resp_of_number(kill(connection, *answer.kills));
         note(connection, is_late, answer.bytes);
         reply(id, answer.bytes);
-        for (const ModelChannels::Notice& notice :
-             nodes_[connection.server].redis().channels().take_notices())
+        for (const ModelChannels::Notice& notice : node_at(connection).redis().channels().take_notices())
             call(notice);
         if (!answer.hangs_up || !connection.session) return;
         post_to_client(id, {Piece::Kind::end});
         end_at_server(id);
+    }
+
+    /// The new server never hears of it.
+    void note_former_request(std::uint32_t index) {
+        SimNode& node = nodes_[index];
+        node.miss_removal(removed_by(words_), Excuse::wrong_server);
+        if (removed_by(words_).empty()) node.note_former_server(token_of(words_), plan_.longest_pause());
+        for (const std::string_view key : words_) {
+            if (!key.ends_with("fence")) continue;
+            const std::int64_t theirs = formers_[index]->node.redis().store().counter_at(key).value_or(0);
+            const std::int64_t ours = node.redis().store().counter_at(key).value_or(0);
+            if (theirs != ours) node.lose_counter(key, {std::max(theirs, ours), std::min(theirs, ours)});
+        }
     }
 
     void check_request(const Connection& connection, bool is_late) {
@@ -592,7 +633,7 @@ class Network {
         return std::any_of(connections_.begin(), connections_.end(), [&](const Connection& other) {
             return other.session && other.session->has_served && other.client == connection.client &&
                    other.node == connection.node && other.server == connection.server &&
-                   other.member == connection.member &&
+                   other.member == connection.member && other.is_former == connection.is_former &&
                    other.session->generation == connection.session->generation &&
                    other.session->id > connection.session->id;
         });
@@ -601,20 +642,26 @@ class Network {
     /// Adds a request to the timeline. Routine login requests are left out, except for the first refusal.
     void note(Connection& connection, bool is_late, std::string_view answer) {
         const bool is_refused = answer.starts_with("-");
-        if (!timeline_.is_on() || (is_routine() && !is_refused)) return;
+        if (!timeline_.is_on()) return;
+        if (name_of(words_) == "mark" && std::ranges::count(answer, '\n') > 3)
+            return timeline_.note(now_, "    node ", connection.server, ": client ", connection.client,
+                                  " writes a new mark");
+        if (is_routine() && !is_refused) return;
         if (is_routine() && connection.session && std::exchange(connection.session->has_refused, true))
             return;
         timeline_.note(now_, "    node ", connection.server, ": ", is_late ? "late: " : "",
+                       connection.is_former ? "former server: " : "",
                        connection.place == 0 ? "" : "another server: ", what(), " -> ", printable(answer));
     }
     /// Returns true for the login commands and for those that are sent along with other requests.
     [[nodiscard]] bool is_routine() const {
-        constexpr std::array routine{"AUTH", "INFO", "SELECT", "SCRIPT", "SUBSCRIBE", "TIME", "CLUSTER"};
+        constexpr std::array routine{"AUTH",      "INFO", "SELECT",  "SCRIPT",
+                                     "SUBSCRIBE", "TIME", "CLUSTER", "CONFIG"};
         const bool is_of_login =
             std::any_of(routine.begin(), routine.end(), [&](const char* name) { return words_[0] == name; });
         const bool ends_another = words_[0] == "CLIENT" && words_.size() > 2 && words_[1] == "KILL";
         const bool is_question = words_.size() > 2 && words_[0].starts_with("EVAL") && words_[2] == "0";
-        const bool is_meta = name_of(words_) == "mark" || name_of(words_) == "announce";
+        const bool is_meta = is_about_mark(words_) || name_of(words_) == "announce";
         return is_of_login || is_question || is_meta || (words_[0] == "CLIENT" && !ends_another);
     }
     [[nodiscard]] std::string what() const {
@@ -635,7 +682,9 @@ class Network {
         std::int64_t count = 0;
         for (ConnectionId id = 0; id < connections_.size(); ++id) {
             Connection& other = connections_[id];
-            if (!other.session || other.server != by.server || other.place != by.place) continue;
+            if (!other.session || other.server != by.server || other.place != by.place ||
+                other.is_former != by.is_former)
+                continue;
             if (other.session->id != session_id || other.session->generation != by.session->generation)
                 continue;
             if (other.client != by.client) {
@@ -657,8 +706,7 @@ class Network {
     void end_at_server(ConnectionId id) {
         Connection& connection = connections_[id];
         if (!connection.session) return;
-        if (!connection.session->channel.empty())
-            nodes_[connection.server].redis().channels().unsubscribe(id);
+        if (!connection.session->channel.empty()) node_at(connection).redis().channels().unsubscribe(id);
         connection.session.reset();
     }
 
@@ -763,6 +811,7 @@ class Network {
         SimNode& node = nodes_[fault.node];
         if (fault.amount > 0) node.redis().store().undo_last_writes(static_cast<std::size_t>(fault.amount));
         servers_[fault.node].replace_process();
+        node.expect_promoted_process();
         node.be_replaced();
         for (ConnectionId id = 0; id < connections_.size(); ++id) {
             const Connection& connection = connections_[id];
@@ -770,6 +819,23 @@ class Network {
                 connection.server == fault.node && connection.place == 0 && connection.session;
             if (is_its && !connection.session->channel.empty()) node.redis().channels().unsubscribe(id);
         }
+    }
+
+    /// A name moves only once. The former server keeps its data and its connections, and takes new ones.
+    void move_name(std::uint32_t index) {
+        if (formers_[index]) return;
+        SimNode& node = nodes_[index];
+        formers_[index] = std::make_unique<Former>(node, servers_[index]);
+        for (ConnectionId id = 0; id < connections_.size(); ++id) {
+            Connection& connection = connections_[id];
+            if (connection.server != index || connection.place != 0) continue;
+            connection.is_former = true;
+            node.redis().channels().unsubscribe(id);
+        }
+        node.redis().store().forget_all();
+        servers_[index].replace_process();
+        node.expect_old_process();
+        node.be_replaced();
     }
 
     /// `fault.amount` picks a member of a cluster, and who gets its address: nobody, a black hole, a
@@ -817,6 +883,7 @@ class Network {
     Connects connects_;
     std::vector<SimNode> nodes_;
     std::deque<Server> servers_;
+    std::array<std::unique_ptr<Former>, Plan::nodes_max> formers_{};
     std::deque<Connection> connections_;
     std::vector<std::shared_ptr<Lookup>> lookups_;
     std::array<bool, Plan::clients_max> has_looked_up_{};

@@ -29,18 +29,30 @@ class Planner {
         leave_time_for_logins();
         draw_streams();
         if (!plan_.faults.empty()) draw_faults();
-        if (plan_.options.restart_quarantine > std::chrono::milliseconds{0} && random_.chance(30))
-            draw_negative_uptime();
-        if (plan_.options.restart_quarantine >= plan_.ttl_max && random_.chance(40)) draw_resyncs();
+        if (is_forgetful() && random_.chance(15)) draw_negative_uptime();
+        if (is_forgetful() && random_.chance(40)) draw_resyncs();
         if (plan_.family == Family::clusters) random_.chance(80) ? draw_clusters() : draw_replacement();
         if (plan_.has_moving_members()) draw_deployments();
         if (!plan_.faults.empty()) draw_tcp_faults();
+        if (is_forgetful() && !plan_.has(Kind::moved) && random_.chance(40)) draw_moving_names();
         return std::move(plan_);
     }
 
    private:
     using Kind = Fault::Kind;
     using Denied = Wiring::Denied;
+
+    [[nodiscard]] bool is_forgetful() const {
+        return plan_.may_forget() && plan_.has_quarantine() && !plan_.hides_run_ids;
+    }
+
+    void draw_moving_names() {
+        for (std::uint32_t n = 0; n < plan_.node_count; ++n) {
+            if (plan_.wiring.nodes[n].way != Wiring::Way::name || random_.chance(30)) continue;
+            add(Kind::renamed, 1);
+            plan_.faults.back().node = n;
+        }
+    }
 
     void draw_credentials() {
         Wiring& wiring = plan_.wiring;
@@ -68,6 +80,8 @@ class Planner {
                 std::erase(node.decoys, Decoy::wants_other_password);
             }
             node.has_decoys_first = random_.chance(70);
+            node.has_many_addresses =
+                node.way == Wiring::Way::name && !plan_.hides_run_ids && random_.one_in(4);
             node.expires_early = random_.chance(30);
             node.denied = all_alike && n > 0 ? plan_.wiring.nodes.front().denied : draw_denied();
         }
@@ -121,8 +135,7 @@ class Planner {
             if (kind == Kind::moved && (plan_.node_count < 3 || plan_.hides_run_ids)) continue;
             if (random_.one_in(4)) add(kind, random_.between(1, 3));
         }
-        const bool may_forget = plan_.options.restart_quarantine >= plan_.ttl_max && !plan_.hides_run_ids;
-        if (random_.one_in(6) && may_forget) add(Kind::failover, random_.between(1, 2));
+        if (random_.one_in(6) && is_forgetful()) add(Kind::failover, random_.between(1, 2));
     }
 
     void draw_tcp_faults() {
@@ -151,6 +164,7 @@ class Planner {
         for (Fault& fault : plan_.faults) {
             if (fault.kind != Kind::crash_lose || random_.one_in(8)) continue;
             fault.kind = Kind::resync;
+            fault.lasts = std::max<Instant>(fault.lasts, milliseconds{1});
             fault.amount = random_.between(0, 1);
         }
     }
@@ -160,14 +174,14 @@ class Planner {
     void expose_quarantines() {
         Options& options = plan_.options;
         plan_.hides_run_ids = false;
-        options.restart_quarantine = plan_.ttl_max;
+        options.restart_quarantine = plan_.ttl_max / random_.spread(1, 4);
         for (Wiring::Node& node : plan_.wiring.nodes) {
             if (node.denied == Denied::client || node.denied == Denied::client_unknown)
                 node.denied = Denied::nothing;
         }
         if (random_.chance(50)) return;
         plan_.holds_to_the_end = true;
-        options.retry.base = std::max(milliseconds{1}, plan_.ttl_max / 64);
+        options.retry.base = std::max(plan_.quarantine(), plan_.ttl_max) / 64;
         options.retry.cap = std::max(2 * options.retry.base, options.node_timeout);
         for (std::uint32_t c = 1; c < plan_.client_count; ++c)
             plan_.starts_at[c] = random_.between(Instant{0}, Instant{plan_.ttl_max});
@@ -179,11 +193,11 @@ class Planner {
         Wiring& wiring = plan_.wiring;
         wiring.db = 0;
         wiring.piece_max = std::max<std::size_t>(wiring.piece_max, 256);  // the seeds talk all the time
-        wiring.has_old_marks = random_.chance(85);
+        plan_.has_old_marks = random_.chance(85);
         wiring.has_zombies = random_.chance(40);
-        if (wiring.has_zombies) *plan_.options.restart_quarantine += std::chrono::seconds{5};
         std::erase_if(plan_.faults, [](const Fault& fault) {
-            return fault.kind == Kind::demote || fault.kind == Kind::resync || fault.kind == Kind::moved;
+            return fault.kind == Kind::demote || fault.kind == Kind::resync || fault.kind == Kind::moved ||
+                   fault.is_full_sync();
         });
         const bool is_mixed = random_.chance(20);
         for (std::uint32_t n = 0; n < plan_.node_count; ++n) {
@@ -223,7 +237,7 @@ class Planner {
     /// Empty servers with a long uptime replace a minority of the nodes. Only the mark shows that (R43).
     void draw_replacement() {
         expose_quarantines();
-        plan_.wiring.has_old_marks = true;
+        plan_.has_old_marks = true;
         std::erase_if(plan_.faults, [](const Fault& fault) {
             return fault.kind == Kind::crash_lose || fault.kind == Kind::resync ||
                    fault.kind == Kind::clock_back;

@@ -65,16 +65,21 @@ class Server {
     enum class Refusal : std::uint8_t { loading, busy, no_replicas, misconfigured, out_of_memory };
     static constexpr std::size_t refusal_count = 5;
 
-    Server(SimNode& node, const Wiring& wiring, Wiring::Denied denied, bool hides_info, const Instant& now,
+    /// What INFO leaves out.
+    enum class Hides : std::uint8_t { nothing, run_id, everything };
+
+    Server(SimNode& node, const Wiring& wiring, Wiring::Denied denied, Hides hides, const Instant& now,
            Random random)
-        : node_{node},
-          wiring_{wiring},
-          denied_{denied},
-          hides_info_{hides_info},
-          now_{now},
-          random_{random} {}
+        : node_{&node}, wiring_{wiring}, denied_{denied}, hides_{hides}, now_{now}, random_{random} {}
 
     std::optional<Cluster> cluster;  ///< set if this stands for all members of a cluster
+
+    /// Returns the same server, which keeps its data in `node`.
+    [[nodiscard]] Server copy_for(SimNode& node) const {
+        Server copy = *this;
+        copy.node_ = &node;
+        return copy;
+    }
 
     // ---- connections -------------------------------------------------------------------------------
 
@@ -109,7 +114,6 @@ class Server {
     void replace_process() noexcept {
         ++generation_;
         next_id_ = first_id;
-        started_ = now_;
         has_synced_ = false;
         if (cluster) cluster->on_restart();
     }
@@ -208,6 +212,8 @@ class Server {
         if (name == "SUBSCRIBE") return {subscribe(session, words)};
         if (name == "EVAL" && words.size() > 2 && words[2] == "0") return {resp_of_number(1)};
         if (name == "EVALSHA" && words.size() > 2 && words[2] == "0") return {run_without_keys(words)};
+        if (cluster && name == "CONFIG")
+            return {resp_of_list({words[2], words[2] == "cluster-node-timeout" ? "2000" : "10"})};
         if (cluster && name == "CLUSTER") {
             if (words[1] == "NODES") return {resp_of_bulk(cluster->nodes_seen_by(session.member))};
             if (!cluster->places().tells_endpoint())
@@ -217,13 +223,13 @@ class Server {
         if (auto reply = cluster ? cluster->route(session.member, words) : std::nullopt)
             return {resp_of(*reply)};
         session.has_served =
-            session.has_served || (name != "SCRIPT" && name != "TIME" && name_of(words) != "mark");
-        return {resp_of(node_.execute(words, write_refusal(session, words)))};
+            session.has_served || (name != "SCRIPT" && name != "TIME" && !is_about_mark(words));
+        return {resp_of(node_->execute(words, write_refusal(session, words)))};
     }
 
     /// Runs the release script without keys, which does nothing.
     [[nodiscard]] std::string run_without_keys(Words words) {
-        const bool is_known = node_.redis().knows(words[1]);
+        const bool is_known = node_->redis().knows(words[1]);
         return is_known ? resp_of_number(1) : resp_of_error("NOSCRIPT No matching script. Please use EVAL.");
     }
 
@@ -246,23 +252,28 @@ class Server {
     }
 
     [[nodiscard]] std::string info(const Session& session, Words words) {
-        if (hides_info_) return resp_of_error("NOPERM this user has no permissions to run 'info'");
+        if (hides_ == Hides::everything)
+            return resp_of_error("NOPERM this user has no permissions to run 'info'");
         const bool is_old = session.generation != generation_;
-        const detail::NodeInfo info = node_.info(false);
+        const detail::NodeInfo info = node_->info();
         const std::string_view which = words.size() > 1 ? words[1] : "";
         if (which == "replication") {
             return resp_of_bulk(std::string{"# Replication\r\nrole:"} +
                                 (info.is_master && !is_old ? "master" : "slave") +
                                 "\r\nconnected_slaves:0\r\n" + replication_ids(session));
         }
+        const ModelRedis::History& history = node_->redis().history;
         if (which == "stats")
-            return resp_of_bulk(has_synced_ ? "total_net_repl_input_bytes:171\r\n"
-                                            : "total_net_repl_input_bytes:0\r\n");
+            return resp_of_bulk(detail::joined({"evicted_keys:", history.evictions, "\r\n"}));
+        if (which == "memory")
+            return resp_of_bulk(history.may_evict ? "maxmemory_policy:volatile-lru\r\n"
+                                                  : "maxmemory_policy:noeviction\r\n");
         const std::string run_id = detail::joined(
             {is_old ? "old" : "", info.run_id, cluster ? "member" + std::to_string(session.member) : ""});
-        return resp_of_bulk("# Server\r\n" + version_of(info.conditional_delete) +
-                            "\r\nredis_mode:standalone\r\nrun_id:" + run_id + "\r\nuptime_in_seconds:" +
-                            std::to_string(info.uptime.count()) + "\r\nuptime_in_days:0\r\n");
+        return resp_of_bulk(
+            "# Server\r\n" + version_of(info.conditional_delete) + "\r\nredis_mode:standalone" +
+            (hides_ == Hides::run_id ? "" : "\r\nrun_id:" + run_id) +
+            "\r\nuptime_in_seconds:" + std::to_string(info.uptime.count()) + "\r\nuptime_in_days:0\r\n");
     }
 
     [[nodiscard]] static std::string version_of(detail::ConditionalDelete command) {
@@ -281,8 +292,9 @@ class Server {
                         ? "\r\nsecond_repl_offset:-1\r\nrepl_backlog_active:0\r\n"
                         : "\r\nsecond_repl_offset:1\r\nrepl_backlog_active:1\r\n");
         }
-        const Instant promoted = node_.replica_until();
-        const bool is_recent = promoted > started_ && now_ < promoted + std::chrono::hours{1};
+        const Instant promoted = node_->replica_until();
+        const bool is_recent =
+            !node_->redis().history.promotion.empty() && now_ < promoted + std::chrono::hours{1};
         const std::int64_t id = is_recent ? promoted.count() : now_ / std::chrono::seconds{1};
         return "master_replid:" + std::to_string(id) + "\r\nsecond_repl_offset:" + (is_recent ? "1" : "-1") +
                "\r\nrepl_backlog_active:" + (is_recent && has_synced_ ? "1" : "0") + "\r\n";
@@ -299,7 +311,7 @@ class Server {
     }
 
     [[nodiscard]] std::string subscribe(Session& session, Words words) {
-        if (session.channel != words[1] && !node_.subscribe(session.connection, words[1])) {
+        if (session.channel != words[1] && !node_->subscribe(session.connection, words[1])) {
             return resp_of_error("NOPERM No permissions to access a channel");
         }
         session.channel = words[1];
@@ -336,10 +348,10 @@ class Server {
         return resp_of_error("NOPERM this user has no permissions to run this command");
     }
 
-    SimNode& node_;
+    SimNode* node_;
     const Wiring& wiring_;
     Wiring::Denied denied_;
-    bool hides_info_;
+    Hides hides_;
     const Instant& now_;
     Random random_;
     std::uint32_t generation_ = 0;
@@ -351,7 +363,6 @@ class Server {
     Instant crowded_until_{0};
     Instant other_password_until_{0};
     std::uint32_t login_epoch_ = 1;
-    Instant started_{0};
     bool has_synced_ = false;
 };
 

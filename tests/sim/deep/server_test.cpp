@@ -53,7 +53,7 @@ class Pair {
     explicit Pair(Wiring how = {}, test::ServerOptions real = {},
                   Wiring::Denied denied = Wiring::Denied::nothing)
         : wiring{std::move(how)},
-          server{node, wiring, denied, false, now, Random{1, 1}},
+          server{node, wiring, denied, Server::Hides::nothing, now, Random{1, 1}},
           session{server.accept(0)},
           real_server{std::move(real)} {}
 

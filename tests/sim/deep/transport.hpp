@@ -144,11 +144,12 @@ class Transport : private HasMachine, public detail::BasicTransport<System> {
 
    private:
     /// Checks the limit on unanswered requests: a full backlog, as many releases, and the requests that
-    /// resend a missing script. With a quarantine, INFO also follows every request except releases.
+    /// resend a missing script. With a quarantine, a witness of two commands may follow every request but a
+    /// release.
     void count_request(std::size_t node) {
         const Options& options = machine.network.plan().options;
         const auto most =
-            static_cast<std::int64_t>((detail::needs_run_id(options) ? 4U : 3U) * options.backlog);
+            static_cast<std::int64_t>((detail::has_quarantine(options) ? 5U : 3U) * options.backlog);
         if (++machine.in_flight[node] <= most) return;
         machine.network.report(Property::in_bounds, "node " + std::to_string(node) + " has more than " +
                                                         std::to_string(most) + " unanswered requests");
