@@ -124,7 +124,12 @@ class KeepPlanner {
 
     /// Adds the faults of an outage, and returns when the last has ended.
     [[nodiscard]] Instant draw_outage(OutageKind kind, Instant at) {
-        if (kind == OutageKind::slow_disks) return SlowDiskPlanner{plan_, unusual_}.draw(at);
+        if (kind == OutageKind::slow_disks) {
+            // With a shorter quarantine, such late answers would put the lock in doubt.
+            if (plan_.has_quarantine() && plan_.quarantine() < plan_.ttl)
+                plan_.options.restart_quarantine = plan_.ttl;
+            return SlowDiskPlanner{plan_, unusual_}.draw(at);
+        }
         if (kind == OutageKind::closed_node) return fill_one_node(at);
         if (!is_rolling_ && plan_.depth == Depth::streams && random_.one_in(16)) return fill_all_nodes(at);
         Instant end = at;

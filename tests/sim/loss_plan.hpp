@@ -32,9 +32,8 @@ class LossPlanner {
         const std::int64_t count = random_.chance(70) ? plan_.node_count : quorum;
         for (std::uint32_t node = 0; node < count; ++node) {
             add_loss(plan_, {.kind = kind, .at = at, .lasts = lasts, .node = node}, random_);
-            Fault& fault = plan_.faults.back();
-            if (fault.is_full_sync()) fault.lasts = plan_.shortest_full_sync();
-            if (fault.lasts > span / 4) fault = {.kind = kind, .at = at, .lasts = lasts, .node = node};
+            // A replica's no ends a lock, because the replica has no pause.
+            if (plan_.faults.back().is_full_sync()) plan_.faults.back().amount = 0;
             if (kind == Kind::renamed) plan_.wiring.nodes[node].way = Wiring::Way::name;
         }
         plan_.outages.push_back({at, plan_.faults_end()});

@@ -121,7 +121,8 @@ class LossWorker {
     Task<bool> arrive() {
         const Instant late = random_.between(Instant{milliseconds{1}}, Instant{plan_.quarantine()} / 2);
         const bool wants_held = random_.one_in(3);
-        co_await sleep_until(loss_.end + late);
+        // A client that leaves a former server late begins the pause again, and nobody waits for that one.
+        co_await sleep_until((plan_.has(Fault::Kind::renamed) ? noticed_by() : loss_.end) + late);
         const bool is_granted = co_await use(wants_held ? held_spec() : free_spec());
         expect(is_granted || (wants_held && client_.last_failure_ == errc::contended),
                "a new client has not waited for the pause");

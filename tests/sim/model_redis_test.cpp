@@ -336,26 +336,62 @@ TEST_F(ModelAgainstRedis, agrees_on_the_millisecond_in_which_a_writer_was_called
     EXPECT_GT(std::stoll(got_.substr(got_.rfind(' ') + 1)), ModelChannels::called);
 }
 
-TEST_F(ModelAgainstRedis, agrees_on_marks_and_lists) {
+TEST_F(ModelAgainstRedis, agrees_on_marks) {
+    Random random{2, 0};
+    const auto one_of = [&](const std::vector<std::string>& words) {
+        return words[random.below(words.size())];
+    };
+    const std::vector<std::string> marks{"0 a 0 -", "5 a 1 p", "5 b - -", "0 - 0 -", "99999999999999 a 0 -"};
+    const auto draw = [&]() -> std::vector<std::string> {
+        switch (random.below(8)) {
+            case 0: return {"DEL", "blue"};
+            case 1: return {"SET", "blue", one_of({"since 5 in any", "foreign", "5 a 0"})};
+            case 2:
+            case 3: return {"SET", "blue", one_of(marks)};
+            default: break;
+        }
+        std::vector<std::string> words{"EVAL", std::string{detail::mark_text}, "1", "blue"};
+        words.push_back(one_of({"a", "a", "b", "-"}));
+        words.push_back(one_of({"-", "-", "0", "1"}));
+        words.push_back(one_of({"-", "-", "p", "q"}));
+        words.push_back(random.chance(30) ? "-" : one_of(marks));
+        words.push_back(one_of({"0", "5", "6"}));
+        words.push_back(one_of({"1", "1", "0"}));
+        return words;
+    };
+    for (int i = 0; i < 3000 && !HasFailure(); ++i)
+        compare(std::string{detail::question_command(draw()).bytes()}, client_);
+}
+
+// A reader keeps the counter's value only if that is less than half a second below its own proposal.
+TEST_F(ModelAgainstRedis, agrees_on_the_token_of_a_joining_reader) {
+    detail::LockSpec reading{{"red"}, "redlock-fence"};
+    reading.modes = "1";
+    const auto reads = [&](std::string_view token, std::int64_t proposal) {
+        const std::vector<std::int64_t> proposals{proposal};
+        return runs(detail::read_command(reading, token, 60s, {120s, proposals}, 0));
+    };
+    for (int attempt = 0; attempt < 2000 && !HasFailure(); ++attempt) {
+        if (!reads("first", 1000) || !reads("second", 500'999)) continue;
+        EXPECT_EQ(got_, "[ 1 1000");
+        if (!reads("third", 501'000)) continue;
+        EXPECT_EQ(got_, "[ 1 501000");
+        return;
+    }
+    FAIL() << "the time of each attempt was ambiguous";
+}
+
+TEST_F(ModelAgainstRedis, agrees_on_lists) {
     Random random{1, 0};
     const auto draw = [&]() -> std::vector<std::string> {
         const std::string list = std::to_string(random.below(24));
-        switch (random.below(16)) {
-            case 0:
-                if (random.chance(30))
-                    return {"EVAL", std::string{detail::mark_text}, "1", "blue", "any", "read"};
-                return {"EVAL", std::string{detail::mark_text}, "1", "blue",
-                        random.chance(50) ? "1f" : "any"};
-            case 1: return {"SET", "blue", random.chance(50) ? "since 99999999999 in any" : "since 5 in any"};
-            case 2: return {"EVAL", std::string{detail::lists_text}, "1", "red", list};
-            default:
-                return {"EVAL", std::string{detail::lists_text},  "1",        "red",
-                        list,   random.chance(50) ? "3" : "3000", "3 1/2, me"};
-        }
+        if (random.one_in(16)) return {"EVAL", std::string{detail::lists_text}, "1", "red", list};
+        return {"EVAL", std::string{detail::lists_text},  "1",        "red",
+                list,   random.chance(50) ? "3" : "3000", "3 1/2, me"};
     };
     for (int i = 0; i < 1500; ++i) {
         std::vector<std::string> words = draw();
-        if (i % 500 >= 490 && i % 2 == 0) words = {"SET", random.chance(50) ? "red" : "blue", "foreign"};
+        if (i % 500 >= 490 && i % 2 == 0) words = {"SET", "red", "foreign"};
         const std::string wanted = words_of(ask(words));
         is_blurred_ = is_blurred_ || i % 500 == 499;
         if (reset_if_ambiguous()) continue;

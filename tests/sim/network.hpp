@@ -423,7 +423,7 @@ class Network {
             message.reply = std::move(reply);
             // Most replies about the mark share an event with the one before, or schedules would take twice
             // as long.
-            message.comes_with_previous = !is_first && is_about_mark(words_) && plan_.seed % 7 != 0;
+            message.comes_with_previous = !is_first && is_about_mark(words_) && plan_.seed % 23 != 0;
             if (plan_.service_time.count() > 0 && !is_about_mark(words_)) queue_behind_work(connections_[id]);
             post_to_client(id, std::move(message));
         }

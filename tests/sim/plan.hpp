@@ -736,7 +736,7 @@ class Planner {
     /// A loss hits one node, or most of them at once.
     void draw_forgetting() {
         const bool is_careless = plan_.broken == Broken::memory;
-        if (!is_careless && (!plan_.has_quarantine() || !random_.one_in(4))) return;
+        if (!is_careless && (!plan_.has_quarantine() || !random_.one_in(5))) return;
         constexpr std::array kinds{Kind::crash_lose, Kind::crash_lose, Kind::crash_undo, Kind::evict,
                                    Kind::roll_back};
         for (std::int64_t left = random_.between(1, 3); left > 0; --left) {

@@ -62,7 +62,7 @@ class QuietRepairs {
                     extra += taken.mapped().extra;
             }
             // A healthy node that lacks the script may miss a renewal, and then needs a repair of its own.
-            if (extra <= locks_.size() || !plan_.loads_scripts) continue;
+            if (extra <= locks_.size() * (1 + most_looks()) || !plan_.loads_scripts) continue;
             history_.report(Property::quiet_repairs,
                             "node " + std::to_string(n) + " got " + std::to_string(extra) +
                                 " requests beside the renewals of " + std::to_string(locks_.size()) +
@@ -76,6 +76,12 @@ class QuietRepairs {
         std::size_t detaches = 0;  ///< whose request has not come yet
         std::size_t extra = 0;
     };
+
+    /// The node takes no keys for a ttl. A lease that outlasts the quarantine has three looks in each.
+    [[nodiscard]] std::size_t most_looks() const {
+        if (!plan_.has_quarantine() || plan_.quarantine() >= plan_.ttl) return 0;
+        return static_cast<std::size_t>(1 + 3 * plan_.ttl / plan_.quarantine());
+    }
 
     void count(std::size_t node, ModelRedis::Words words) {
         const std::string_view token = token_of(words);

@@ -114,6 +114,7 @@ void Totals::add(const Schedule& schedule, const Outcome& outcome) {
     native_refusals += outcome.native_refusals;
     redirections.add(outcome.redirections);
     readers.add(outcome.readers);
+    marks.insert(outcome.marks.begin(), outcome.marks.end());
     for (std::size_t i = 0; i < Fault::kind_count; ++i) faults[i] += outcome.faults[i];
     digest = Random{digest + outcome.events, static_cast<std::uint64_t>(outcome.lasted.count())}.next();
     if (outcome.overlaps > 0) overlapping.push_back(schedule.seed);

@@ -8,7 +8,9 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -57,6 +59,7 @@ struct Totals {
     std::uint64_t digest = 0;                ///< differs if any schedule has run differently
     std::vector<std::uint64_t> overlapping;  ///< seeds that violated exclusion under a broken assumption
     std::map<Excuse, std::vector<std::uint64_t>> excused;  ///< the seeds that have used each excuse
+    std::set<std::string_view> marks;                      ///< those that any schedule has reached
     std::vector<Culprit> misses;                           ///< of the properties that depend on chance
     /// The violation of any other property, or the miss that has exceeded the stated rate.
     std::optional<Culprit> failure;

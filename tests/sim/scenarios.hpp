@@ -170,7 +170,7 @@ inline std::string restart_in_quarantine() {
         R"(
 A restart with quarantine. A holds the lock on n1 and n2. Then n1 restarts and loses the key, so n1 and n3
 could make B a second holder. With restart_quarantine = 1000 ms, a restarted node does not vote on acquires
-until every lock that it may have forgotten has expired. It still accepts releases.
+for that time. By then, no holder is told that it owns a lock that the node has forgotten.
 )",
         {.clients = 2, .quarantine = 1000ms, .node_timeout = 8ms}};
     scenario.timeline().set_delay({b, n2}, 2ms);

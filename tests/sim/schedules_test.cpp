@@ -79,6 +79,8 @@ const std::vector<Amount>& amounts() {
             {counter_lost, 5}}},
         {Family::moving, Depth::streams, 100, 0, {{counter_lost, 2}}},
         {Family::network, Depth::streams, 160, 2000, {}},
+        {Family::losses, Depth::messages, 200, 2800, {{old_data, 150}}},
+        {Family::losses, Depth::streams, 100, 900, {{old_data, 25}}},
         {Family::large, Depth::messages, 4, 20, {}},
     };
     // clang-format on
@@ -106,6 +108,13 @@ void expect_all_faults(const Totals& totals, Depth depth) {
     }
 }
 
+void expect_marks(const Totals& totals, Depth depth) {
+    if (!has_assertions) return;
+    EXPECT_TRUE(totals.marks.contains("reclaimed"));
+    EXPECT_TRUE(totals.marks.contains("ceiling_lifted"));
+    EXPECT_EQ(totals.marks.contains("name_moved"), depth == Depth::streams);
+}
+
 // Schedules prove nothing unless they do what their family is about.
 void expect_substance(const Totals& totals, const Schedule& first) {
     const Redirections& redirected = totals.redirections;
@@ -113,7 +122,9 @@ void expect_substance(const Totals& totals, const Schedule& first) {
     EXPECT_GT(first.family == Family::large ? totals.kept : totals.acquired,
               (first.family == Family::granting ? 4 : 1) * totals.schedules);
     switch (first.family) {
-        case Family::plain: return expect_all_faults(totals, first.depth);
+        case Family::plain:
+            EXPECT_EQ(totals.marks.contains("doubt"), has_assertions);
+            return expect_all_faults(totals, first.depth);
         case Family::native:
             EXPECT_GT(std::min(totals.native_deletes, totals.native_refusals), totals.schedules);
             return;
@@ -131,6 +142,9 @@ void expect_substance(const Totals& totals, const Schedule& first) {
         case Family::granting: EXPECT_TRUE(totals.are_races_decided()); return;
         case Family::fairness: EXPECT_GT(totals.acquired, 20 * totals.schedules); return;
         case Family::network: EXPECT_GT(totals.acquired, 2 * totals.schedules); return;
+        case Family::losses:
+            EXPECT_EQ(totals.kept, totals.schedules);
+            return expect_marks(totals, first.depth);
         case Family::moving: EXPECT_GT(redirected.strangers, 10U); return;
     }
 }
@@ -194,12 +208,28 @@ std::string name_of_assumption(const testing::TestParamInfo<Part>& which) {
 INSTANTIATE_TEST_SUITE_P(First, BrokenAssumption, each_assumption(1, 600), name_of_assumption);
 INSTANTIATE_TEST_SUITE_P(Slow, BrokenAssumption, each_assumption(601, 2400), name_of_assumption);
 
+// The control for the family `losses`: without a quarantine, each kind of loss lets the rival in.
+TEST(NoQuarantine, gives_two_holders_after_each_kind_of_loss) {
+    using enum Fault::Kind;
+    for (const Fault::Kind kind : {crash_lose, evict, roll_back, renamed}) {
+        bool has_overlap = false;
+        for (std::uint64_t seed = 1; seed <= 200 && !has_overlap; ++seed) {
+            Plan plan = plan_of({Family::losses, seed, kind == renamed ? Depth::streams : Depth::messages});
+            if (!plan.has(kind)) continue;
+            plan.options.restart_quarantine = milliseconds{0};
+            plan.broken = Broken::memory;
+            plan.checks_safety_alone = true;
+            has_overlap = run(plan).overlaps > 0;
+        }
+        EXPECT_TRUE(has_overlap) << to_string(kind);
+    }
+}
+
 // Random faults hardly ever take a token from a quorum while several readers use it.
 TEST(FlushedNodes, revoke_a_token_for_all_its_readers) {
     std::size_t joined = 0;
     for (std::uint64_t seed = 1; seed <= 200; ++seed) {
         Plan plan = plan_of({.family = Family::readers, .seed = seed, .broken = Broken::memory});
-        plan.options.restart_quarantine = {};
         plan.client_count = 1;
         plan.worker_count[0] = 4;
         plan.operation_count = 6;
@@ -253,7 +283,7 @@ std::optional<Violation> violation_beside(Fault::Kind kind, std::uint64_t seed, 
     plan.node_count = 1;
     plan.operation_count = 30;
     plan.is_hot = plan.holds_to_the_end = plan.hands_over = plan.hides_run_ids = plan.ends_with_race = false;
-    if (kind == Fault::Kind::crash_undo) plan.options.restart_quarantine = plan.ttl_max;
+    plan.options.restart_quarantine = plan.ttl_max;
     plan.faults.clear();
     for (std::uint32_t i = 1; i <= (kind == Fault::Kind::duplicate ? 2000 : 1); ++i)
         plan.faults.push_back(
