@@ -7,12 +7,14 @@
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/lazy.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/core/lease.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/lease_events.hpp"
 #include "redlock/detail/lock/reporter.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
+#include "redlock/detail/protocol/reader_commands.hpp"
 #include "redlock/task.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
@@ -41,7 +43,7 @@ class Reclaimer {
             if (tries > 0) co_await scheduler_.sleep_until(scheduler_.now() + 1ms * (1 << tries), call);
             const bool has_lifted = co_await restore(lease, *round, call);
             if (has_lifted) co_await restore(lease, *round, call);
-            if (!lease.may_restore(scheduler_.now())) co_return false;
+            if (!lease.may_restore(scheduler_.now())) co_return round->tally.is_denied();
             round = ask();
             co_await scheduler_.verdict_of(round, call);
         }
@@ -60,13 +62,26 @@ class Reclaimer {
             if (!scheduler_.nodes()[i].has_forgotten_keys_of(failed)) round->skip(i);
         }
         co_await scheduler_.verdict_of(round, call);
+        const auto has_counter = [](const Ballot& ballot) {
+            return ballot.vote == Vote::absent && !ballot.values.empty();
+        };
+        if (count_if(round->ballots, has_counter) == 0) co_return false;
+
+        // If the node has our token, the counter may be that of a later adopter, whom we must not overtake.
+        const RoundPtr watch =
+            rounds_.ask(watch_command(lease.current_spec(), lease.grant->token), round_kinds::ask_all, {});
+        for (std::size_t i = 0; i < scheduler_.size(); ++i) {
+            if (!has_counter(round->ballots[i])) watch->skip(i);
+        }
+        co_await scheduler_.verdict_of(watch, call);
         bool has_lifted = false;
         for (std::size_t i = 0; i < scheduler_.size(); ++i) {
-            const Ballot& ballot = round->ballots[i];
-            if (ballot.vote != Vote::absent || ballot.values.empty()) continue;
+            const Vote has_token = watch->ballots[i].vote;
+            if (!has_counter(round->ballots[i]) || (has_token != Vote::denied && has_token != Vote::absent))
+                continue;
             if (!scheduler_.nodes()[i].has_forgotten_keys_of(*round)) continue;  // its pause has ended
             REDLOCK_MARK("ceiling_lifted", true);
-            lease.lift_ceiling(ballot.values.front());
+            lease.lift_ceiling(round->ballots[i].values.front());
             has_lifted = true;
         }
         co_return has_lifted;
