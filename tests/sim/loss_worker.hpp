@@ -119,7 +119,7 @@ class LossWorker {
     }
 
     Task<bool> arrive() {
-        const Instant late = random_.between(Instant{milliseconds{1}}, Instant{plan_.quarantine()} / 2);
+        const Instant late = random_.between(Instant{milliseconds{1}}, 2 * plan_.poll_pause);
         const bool wants_held = random_.one_in(3);
         // A client that leaves a former server late begins the pause again, and nobody waits for that one.
         co_await sleep_until((plan_.has(Fault::Kind::renamed) ? noticed_by() : loss_.end) + late);

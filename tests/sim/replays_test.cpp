@@ -60,32 +60,32 @@ void replay_with_any_seed(Plan plan, std::string_view mark) {
 }
 
 TEST(Replay, R44_a_node_that_flaps_does_not_fill_the_backlog_of_one_that_hangs) {
-    replay({Family::clusters, 4581}, "announcement_postponed");
+    replay({Family::clusters, 100'000}, "announcement_postponed");
 }
 
 // The connection stays open, and the seeds are not asked in time. Only the trace of the promotion shows it.
 TEST(Replay, R25_a_master_that_loses_the_slot_in_a_failover_and_regains_it_is_quarantined) {
-    replay({Family::clusters, 1'002'867}, "master_promoted_again");
+    replay({Family::clusters, 100'001}, "master_promoted_again");
 }
 
 TEST(Replay, R60_a_client_that_makes_only_short_calls_leaves_a_master_that_is_cut_off) {
-    replay({Family::moving, 520}, "doubt_holds_requests");
+    replay({Family::moving, 100'045}, "doubt_holds_requests");
 }
 
 // A node refuses EVALSHA, and the script that reads is larger than the socket's buffer. No reply wakes the
 // client.
 TEST(Replay, a_request_that_exceeds_the_socket_buffer_is_sent_without_a_stall) {
-    replay({Family::readers, 20'002'159, Depth::streams}, "socket_has_room_again");
+    replay({Family::readers, 100'006, Depth::streams}, "socket_has_room_again");
 }
 
 // A node grants one of two resources with a value above its fencing token, but below that of the other.
 TEST(Replay, R52_a_node_that_is_ahead_for_only_one_resource_is_repaired) {
-    replay({Family::keeping, 350}, "ahead_for_one_resource");
+    replay({Family::keeping, 664}, "ahead_for_one_resource");
 }
 
 // The client is still connected to a replaced master, and only the acquire's write reveals that.
 TEST(Replay, R12_a_new_lock_reaches_a_node_whose_connection_its_acquire_has_ended) {
-    replay({Family::keeping, 61, Depth::streams}, "new_lease_awaits_reconnect");
+    replay({Family::keeping, 100'100, Depth::streams}, "new_lease_awaits_reconnect");
 }
 
 // The node is back, but the client is in its reconnect delay. The next restarts come before the watch's first
@@ -115,9 +115,9 @@ TEST(Replay, only_fencing_protects_a_new_lock_that_a_bare_quorum_forgets) {
     replay_with_any_seed(plan, Excuse::new_lock_forgotten);
 }
 
-// Of four nodes, one restarts empty and another is briefly a replica. Both quarantines outlast their faults.
-TEST(Replay, R46_a_share_loses_the_lock_while_half_of_the_nodes_are_in_quarantine) {
-    replay({Family::keeping, 3'434'956'529'369, Depth::streams}, Excuse::share_without_quorum);
+// Of three nodes, one is flushed and another is briefly a replica. Both quarantines outlast their faults.
+TEST(Replay, R46_a_share_loses_the_lock_while_most_nodes_are_in_quarantine) {
+    replay({Family::keeping, 101'859}, Excuse::share_without_quorum);
 }
 
 // Three of five nodes forget a new lock. Its holder must unlock it, because the other two still have its key.
@@ -140,19 +140,25 @@ TEST(Replay, R12_a_holder_unlocks_a_lock_that_it_has_lost) {
     FAIL() << "no seed loses a lock";
 }
 
+// A token was adopted twice, and a node restarts with its data. The counter in the way is the later
+// adopter's.
+TEST(Replay, R80_a_reclaim_does_not_overtake_a_later_adopter) {
+    replay({Family::plain, 4152}, Excuse::adopted_twice);
+}
+
 // An attempt that has waited for a far arbiter must not make a near node seem to hang.
 TEST(Replay, R54_a_request_is_as_old_as_its_sending) {
-    replay({Family::granting, 584}, "request_younger_than_round");
+    replay({Family::granting, 100'009}, "request_younger_than_round");
 }
 
 // Two waiters each find the key of the other's failed attempt when they enlist.
 TEST(Replay, R51_waiters_that_have_split_a_permit_soon_check_again) {
-    replay({Family::granting, 102'303}, "waiter_finds_split_permit");
+    replay({Family::granting, 100'009}, "waiter_finds_split_permit");
 }
 
 // The node that decides the race logs in during a round of the tie-break.
 TEST(Replay, R39_a_tie_break_has_time_for_a_far_node_that_logs_in_late) {
-    replay({Family::granting, 101'163}, "tie_break_gains_time");
+    replay({Family::granting, 100'562}, "tie_break_gains_time");
 }
 
 // By chance alone, the two would choose the same permit until their waits are over.
@@ -176,7 +182,7 @@ TEST(Replay, R55_far_nodes_do_not_seem_silent_to_an_early_waiter) {
 }
 
 TEST(Replay, a_writer_that_is_back_in_line_after_decide_passes_its_notice_on) {
-    replay({Family::fairness, 27'810}, "notice_for_waiter_in_line");
+    replay({Family::fairness, 100'403}, "notice_for_waiter_in_line");
 }
 
 TEST(Replay, a_first_attempt_under_decide_stops_chasing_a_busy_permit) {
