@@ -185,12 +185,11 @@ for that time. By then, no holder is told that it owns a lock that the node has 
     scenario.at(60ms, "n1 is back, empty", [&] { scenario.node(n1).come_back(); });
     scenario.start(100ms, b, try_at_100_and_at_1200);
     scenario.at(250ms, "A gets through to n3 again", {});
-    scenario.comment(104ms,
-                     "n1 is up, but B does not ask it: B counts the quarantine from 102, on its own clock.");
+    scenario.comment(104ms, "n1's yes does not count: its mark is new. B counts the quarantine from 104.");
     scenario.comment(108ms,
                      "B sees no holder on a quorum, so it probes until its node_timeout of 8 ms ends.");
     scenario.comment(251ms, "A's SET to n3 had been in flight since 0.");
-    scenario.comment(1204ms, "The quarantine ended at 1102, so n1 votes again.");
+    scenario.comment(1204ms, "The quarantine ended at 1104, so n1 votes again.");
     return scenario.run_until(1250ms);
 }
 
