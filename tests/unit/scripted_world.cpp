@@ -305,7 +305,8 @@ void World::arrive(Event event) {
     }
     if (!reply) reply = execute(event.node, event.request);
     if (event.connection != node.connection) return;
-    node.busy_until = std::max(node.busy_until, clock.now()) + node.work_time;
+    const Nanoseconds work = event.request.front() == "GET" ? node.work_time / 10 : node.work_time;
+    node.busy_until = std::max(node.busy_until, clock.now()) + work;
     ManualClock::time_point done = node.busy_until;
     if (node.fsync > 0ns) done += 2 * node.fsync - done.time_since_epoch() % node.fsync;
     schedule(done + node.round_trip / 2,

@@ -102,7 +102,7 @@ class World {
     struct Node {
         Nanoseconds round_trip{200us};
         Nanoseconds connect_time{0};
-        Nanoseconds work_time{0};  // for each request; the next one waits meanwhile
+        Nanoseconds work_time{0};  // for each request, and a tenth for a GET; the next one waits meanwhile
         Nanoseconds fsync{0};      // the disk is always busy, so a reply waits for one to two of these
         detail::NodeInfo info{};
         // Overrides the node's reply, unless it returns nullopt.
