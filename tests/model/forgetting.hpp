@@ -5,7 +5,7 @@
 //  - A node may lose its data at any time and any number of times, which begins its pause. With snapshots, it
 //    then has any key, for any time. The mark is not modelled: each yes shows the true time since the loss.
 //  - A request reaches any of the nodes, and its client may read the replies any time later. An extension may
-//    run late too. An acquire or an adoption runs within its tick, unless `acquires_late` is set.
+//    run late too. An acquire or an adoption runs at most `patience` ticks late.
 //  - An attempt in a pause leaves its key and raises the counter, although its yes does not count.
 //  - A client may end at any time. Its keys then have an *old token*, which may be released or adopted.
 //  - A valid lease may be restored on any node without a key. That stands for reclaims and repairs.
@@ -37,6 +37,7 @@ enum class Flaw {
     adoption_ignores_pause,
     counts_yes_after_pause,
     counter_decides,
+    newcomer_always_counts,
 };
 
 struct Model {
@@ -46,7 +47,7 @@ struct Model {
     bool has_snapshots = true;
     bool has_adoptions = true;
     bool has_counters = true;
-    bool acquires_late = false;
+    int patience = 0;
     Flaw flaw = Flaw::none;
 
     [[nodiscard]] int quorum() const { return nodes / 2 + 1; }
@@ -58,6 +59,7 @@ struct Node {
     int token = 0;
     int pause = 0;
     int above = 0;  // the set of clients whose ceiling is below the counter
+    int kept = 0;   // the set of clients whose last quorum it was part of
     // For each client's round: 0 without a yes, 1 if the yes counts, and more if it will count in time.
     std::array<int, clients> yes{};
 
@@ -178,7 +180,7 @@ class Steps {
     void forget(int n) const {
         State next = s_;
         Node& node = next.nodes[index(n)];
-        node = {.pause = quarantine, .yes = node.yes};
+        node = {.pause = quarantine, .kept = node.kept, .yes = node.yes};
         emit({Kind::forget, nobody, n}, next);
         for (node.token = 0; node.token <= old_token && m_.has_snapshots; ++node.token) {
             for (node.end = 1; node.end <= ttl_max; ++node.end)
@@ -204,7 +206,9 @@ class Steps {
         node.end = std::max(node.end, round.gives.validity);
         if (round.request != extend && m_.has_counters) node.above = only(1 - c);
         const int wait = round.request == extend ? 0 : pause_for(node, c);
-        if (wait == 0 || m_.flaw == Flaw::counts_yes_after_pause) node.yes[index(c)] = 1 + wait;
+        const bool counts = round.request == extend ? !may_owe_rival(node, c)
+                                                    : wait == 0 || m_.flaw == Flaw::counts_yes_after_pause;
+        if (counts) node.yes[index(c)] = 1 + wait;
         emit({node.pause != 0 && round.request != extend ? Kind::yes_in_pause : Kind::yes, c, n}, next);
     }
 
@@ -215,6 +219,12 @@ class Steps {
         if (m_.flaw == Flaw::pause_is_own_ttl)
             return std::max(node.pause - quarantine + m_.ttls[index(c)], 0);
         return node.pause;
+    }
+
+    // Returns true if the node may have forgotten its yes to an attempt that can outlast the lease.
+    [[nodiscard]] bool may_owe_rival(const Node& node, int c) const {
+        if (m_.flaw == Flaw::newcomer_always_counts || m_.nodes == 1 || has(node.kept, c)) return false;
+        return node.pause != 0 && quarantine - node.pause + client(c).lease.validity <= m_.patience;
     }
 
     // A restore never overwrites a key. In a pause, a counter that is in the way lifts the ceiling.
@@ -263,6 +273,10 @@ class Steps {
         lease = round.gives;
         if (m_.flaw == Flaw::trust_counts_from_reply) lease.trust = quarantine;
         if (is_in_doubt && m_.flaw != Flaw::doubt_ends) lease.trust = 0;
+        for (Node& node : next.nodes) {
+            node.kept &= ~only(c);
+            if (counts(node) && m_.nodes > 1 && m_.patience > 0 && c < m_.extenders) node.kept |= only(c);
+        }
         end_round(next, c);
         constexpr std::array kinds{Kind::tick, Kind::acquired, Kind::adopted, Kind::extended};
         emit({is_in_doubt ? Kind::extended_in_doubt : kinds[index(round.request)], c}, next);
@@ -315,7 +329,8 @@ class Steps {
             auto& [lease, round] = next.clients[index(c)];
             count_down(lease);
             count_down(round.gives);
-            if (round.request != extend && !m_.acquires_late) round.is_open = 0;
+            const bool is_late = m_.ttls[index(c)] - round.gives.validity > m_.patience;
+            if (round.request != extend && is_late) round.is_open = 0;
             if ((round.request == extend ? lease : round.gives).validity == 0) end_round(next, c);
         }
         emit({Kind::tick}, next);
@@ -327,6 +342,7 @@ class Steps {
                 if (!next.clients[index(c)].is_idle()) continue;
                 if (node.token == c) node.token = old_token;
                 node.above &= ~only(c);  // its next ceiling is a new one
+                node.kept &= ~only(c);
             }
             if (node.end == 0) node.token = 0;  // so that there are fewer states
         }
@@ -351,7 +367,7 @@ template <class Use>
 void for_each_field(const Model& model, State& state, Use&& use) {
     for (int n = 0; n < model.nodes; ++n) {
         Node& node = state.nodes[index(n)];
-        for (int* field : {&node.end, &node.token, &node.pause, &node.above}) use(*field, 2, 0);
+        for (int* field : {&node.end, &node.token, &node.pause, &node.above, &node.kept}) use(*field, 2, 0);
         for (int& yes : node.yes) use(yes, 2, 0);
     }
     for (auto& [lease, round] : state.clients) {

@@ -22,25 +22,25 @@ inline Model three_nodes(int first_ttl, int second_ttl) {
             .has_counters = false};
 }
 
+inline Model slow_acquires(Flaw flaw) {
+    Model model = three_nodes(2, 2);
+    model.patience = 1;
+    model.flaw = flaw;
+    return model;
+}
+
 inline Variants right_variants() {
     return {
-        {"ttls above the quarantine", Expect::holds, {.acquires_late = true}},
-        {"ttls above and at the quarantine", Expect::holds, {.ttls = {3, 2}, .acquires_late = true}},
-        {"ttls above and below the quarantine", Expect::holds, {.ttls = {3, 1}, .acquires_late = true}},
+        {"ttls above the quarantine", Expect::holds, {.patience = ttl_max}},
+        {"ttls above and at the quarantine", Expect::holds, {.ttls = {3, 2}, .patience = ttl_max}},
+        {"ttls above and below the quarantine", Expect::holds, {.ttls = {3, 1}, .patience = ttl_max}},
         {"no doubt, but ttls within the quarantine", Expect::holds, {.ttls = {2, 1}, .flaw = Flaw::no_doubt}},
         {"ttls above and below the quarantine", Expect::holds, three_nodes(3, 1)},
         {"ttls at the quarantine", Expect::holds, three_nodes(2, 2)},
         {"ttls above the quarantine", Expect::holds, three_nodes(3, 3)},
+        {"slow acquires", Expect::holds, slow_acquires(Flaw::none)},
         {"both extend; snapshots, adoptions and counters", Expect::holds, {.nodes = 3, .ttls = {2, 1}}, true},
     };
-}
-
-// The library has this gap; README.md explains it.
-inline Variants gaps() {
-    Model late = three_nodes(2, 2);
-    late.acquires_late = true;
-    return {{"gap: a node forgets its yes while the acquire is on its way to another", Expect::not_exclusive,
-             late}};
 }
 
 inline Variants wrong_variants() {
@@ -58,11 +58,12 @@ inline Variants wrong_variants() {
         {"an adoption ignores the pause", two, {.flaw = Flaw::adoption_ignores_pause}},
         {"a yes from a pause counts once that pause is over", two,
          without_snapshots(Flaw::counts_yes_after_pause, 2, 2)},
+        {"a newcomer's yes to an extension always counts", two, slow_acquires(Flaw::newcomer_always_counts)},
         {"the counter decides a reclaim", Expect::robbed, without_snapshots(Flaw::counter_decides, 2, 2)},
     };
 }
 
-inline std::vector<Variants> variants() { return {right_variants(), gaps(), wrong_variants()}; }
+inline std::vector<Variants> variants() { return {right_variants(), wrong_variants()}; }
 
 inline std::vector<Due<Kind>> steps_due(const Model& m) {
     std::vector<Due<Kind>> due = {{Kind::forget, "loss"},          {Kind::yes_in_pause, "attempt in a pause"},

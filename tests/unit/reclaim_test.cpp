@@ -87,6 +87,38 @@ TEST_F(ReclaimOnThree, R80_restores_nothing_on_a_node_that_has_not_forgotten) {
     EXPECT_EQ(world.count_holding("name"), 0U);
 }
 
+// Node 2 has missed the last extension, so it may have said yes to a rival. Then it forgets that yes.
+struct Newcomer : ReclaimOnThree {
+    void forget_with_validity_of(Nanoseconds left) {
+        world.hang(2);
+        ASSERT_TRUE(extend(lease));
+        world.cut(2);
+        world.erase(2, "name");
+        world.resume(2);
+        client.pass(owned_for(lease) - left, 10ms);
+        world.hang(1);
+        world.flush(2);
+    }
+};
+
+TEST_F(Newcomer, R83_does_not_count_while_the_attempt_that_it_has_forgotten_can_outlast_the_lease) {
+    forget_with_validity_of(900ms);
+    EXPECT_FALSE(extend(lease));
+    EXPECT_EQ(world.get(2, "name"), token);
+    EXPECT_LT(owned_for(lease), 900ms);
+}
+
+TEST_F(Newcomer, R83_counts_if_the_lease_outlasts_that_attempt) {
+    forget_with_validity_of(3s);
+    EXPECT_TRUE(extend(lease));
+}
+
+TEST_F(ReclaimOnThree, R83_the_nodes_of_the_last_quorum_count_until_the_end) {
+    client.pass(owned_for(lease) - 100ms, 10ms);
+    for (const std::size_t i : {0U, 1U, 2U}) world.flush(i);
+    EXPECT_TRUE(extend(lease));
+}
+
 TEST_F(Reclaim, R80_outlasts_the_key_and_the_counter_of_an_attempt_that_did_not_count) {
     world.flush(0);
     world.put(0, "name", "rival", 50ms);

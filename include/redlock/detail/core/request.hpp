@@ -38,6 +38,7 @@ struct Stamp {
     std::chrono::nanoseconds drift{0};  ///< how far the clocks may differ by the end of that ttl
     TimePoint until{};                  ///< the keys last until then at least: built_at + ttl - drift
     std::chrono::nanoseconds trust{0};  ///< see Doubt
+    TimePoint old_until{};              ///< for an extension: the end of the validity without it
 
     std::int64_t numbers = 1;               ///< how many numbers an acquire takes from each counter
     std::optional<std::int64_t> wall_us{};  ///< set if it proposes a new lock's fencing tokens from this time

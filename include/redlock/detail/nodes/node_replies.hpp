@@ -28,10 +28,10 @@ inline void Node::on_reply(const Reply& reply) {
         {reply.kind, std::string{reply.kind == Reply::Kind::error ? reply.text : ""}, std::move(answer)});
 }
 
-/// The yes to an extension always counts. Its no waits, because the witness says whether a reclaim may help.
-inline bool Node::must_hold(const Round& round, const Ballot& answer) const noexcept {
+/// The no to an extension waits too, because the witness says whether a reclaim may help.
+inline bool Node::must_hold(const Round& round, const Ballot& answer) const {
     if (!held_.empty()) return true;
-    return is_witnessed(round) && (answer.vote != Vote::granted || round.obeys_quarantine());
+    return is_witnessed(round) && (answer.vote != Vote::granted || awaits_witness(round));
 }
 
 /// Once the witness is whole, completes the replies that have waited for it.

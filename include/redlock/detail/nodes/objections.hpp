@@ -70,6 +70,7 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
         case Kind::clock_jump:
             return describe_jump(clock_watch.last_jump()->by, clock_watch.last_jump()->is_of_another_server);
         case Kind::data_lost: return "it may have lost its data since it said yes";
+        case Kind::owes_rival: return "it has just lost its data, and may have said yes to a rival before";
     }
     return "it was never sent";
 }
