@@ -158,6 +158,26 @@ TEST_F(Reclaim, R80_never_overwrites_a_key_and_gives_up_after_half_a_second) {
     EXPECT_EQ(world.get(0, "name"), "rival");
 }
 
+// The server comes back from a snapshot that has the mark, but not the lock.
+TEST_F(Reclaim, R80_waits_for_a_restarted_node_that_refuses_writes) {
+    const std::string mark = world.get(0, "redlock-since").value();
+    world.restart_empty(0);
+    world.execute(0, {"SET", "redlock-since", mark});
+    const auto refusal = ModelReply::error("NOREPLICAS Not enough good replicas to write.");
+    world[0]->says = [&](const Request& request) {
+        return kind_of(request) == "restore" ? std::optional{refusal} : std::nullopt;
+    };
+    world[0]->says_of_mark = [&](const Request& request) {
+        return request[0] == "EVAL" ? std::optional{refusal} : std::nullopt;
+    };
+    client.pass(1s);
+    EXPECT_EQ(extend(lease).error(), errc::unknown);
+    EXPECT_GT(owned_for(lease), 5s);
+    world[0]->says = world[0]->says_of_mark = nullptr;
+    EXPECT_TRUE(extend(lease));
+    EXPECT_EQ(world.get(0, "name"), token);
+}
+
 TEST_F(Reclaim, R80_a_deleted_key_stays_deleted_even_in_a_pause) {
     world.flush(0);
     ASSERT_TRUE(extend(lease));

@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/lazy.hpp"
@@ -33,16 +34,19 @@ class Reclaimer {
     }
 
     /// Restores the keys, and replaces `round` by `ask()`. It repeats that for half a second, because a
-    /// rival's attempt may have the keys for a round trip. Returns true if a quorum's no is the last word.
+    /// rival's attempt may have the keys for a round trip. Returns true if a quorum's no is the last word. It
+    /// is not while a node refuses the restore, as a restarted master does until its replica is back.
     template <class Ask>
     Task<bool> reclaim(Lease& lease, Ref<ExtensionRound>& round, Ask ask, Call* call) {
         using namespace std::chrono_literals;
         const TimePoint began = scheduler_.now();
+        Restore last = Restore::answered;
+        const auto is_lost = [&] { return round->tally.is_denied() && last != Restore::unanswered; };
         for (int tries = 0; may_help(*round); ++tries) {
-            if (tries >= 3 && has_passed(began + 500ms, scheduler_.now())) co_return round->tally.is_denied();
+            if (tries >= 3 && has_passed(began + 500ms, scheduler_.now())) co_return is_lost();
             if (tries > 0) co_await scheduler_.sleep_until(scheduler_.now() + 1ms * (1 << tries), call);
-            const bool has_lifted = co_await restore(lease, *round, call);
-            if (has_lifted) co_await restore(lease, *round, call);
+            last = co_await restore(lease, *round, call);
+            if (last == Restore::lifted) last = co_await restore(lease, *round, call);
             if (!lease.may_restore(scheduler_.now())) co_return round->tally.is_denied();
             round = ask();
             co_await scheduler_.verdict_of(round, call);
@@ -53,19 +57,27 @@ class Reclaimer {
     }
 
    private:
-    /// Returns true if a counter was in the way. An attempt that did not count has raised it, so the ceiling
-    /// follows.
-    Task<bool> restore(Lease& lease, const Round& failed, Call* call) {
+    enum class Restore : std::uint8_t {
+        answered,
+        unanswered,  ///< a node that has forgotten the keys did not run it
+        lifted,      ///< an attempt that did not count had raised a counter, so the ceiling has followed
+    };
+
+    Task<Restore> restore(Lease& lease, const Round& failed, Call* call) {
         const RoundPtr round = may_help(failed) ? rounds_.restore(lease) : nullptr;
-        if (!round) co_return false;
+        if (!round) co_return Restore::answered;
+        const std::size_t asked = scheduler_.nodes().count_forgetful(failed);
         for (std::size_t i = 0; i < scheduler_.size(); ++i) {
             if (!scheduler_.nodes()[i].has_forgotten_keys_of(failed)) round->skip(i);
         }
         co_await scheduler_.verdict_of(round, call);
+        const auto has_answered = [](const Ballot& ballot) { return is_answer(ballot.vote); };
+        Restore outcome =
+            count_if(round->ballots, has_answered) < asked ? Restore::unanswered : Restore::answered;
         const auto has_counter = [](const Ballot& ballot) {
             return ballot.vote == Vote::absent && !ballot.values.empty();
         };
-        if (count_if(round->ballots, has_counter) == 0) co_return false;
+        if (count_if(round->ballots, has_counter) == 0) co_return outcome;
 
         // If the node has our token, the counter may be that of a later adopter, whom we must not overtake.
         const RoundPtr watch =
@@ -74,7 +86,6 @@ class Reclaimer {
             if (!has_counter(round->ballots[i])) watch->skip(i);
         }
         co_await scheduler_.verdict_of(watch, call);
-        bool has_lifted = false;
         for (std::size_t i = 0; i < scheduler_.size(); ++i) {
             const Vote has_token = watch->ballots[i].vote;
             if (!has_counter(round->ballots[i]) || (has_token != Vote::denied && has_token != Vote::absent))
@@ -82,9 +93,9 @@ class Reclaimer {
             if (!scheduler_.nodes()[i].has_forgotten_keys_of(*round)) continue;  // its pause has ended
             REDLOCK_MARK("ceiling_lifted", true);
             lease.lift_ceiling(round->ballots[i].values.front());
-            has_lifted = true;
+            outcome = Restore::lifted;
         }
-        co_return has_lifted;
+        co_return outcome;
     }
 
     Scheduler& scheduler_;
