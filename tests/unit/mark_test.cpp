@@ -61,7 +61,7 @@ TEST_F(Marks, R43_an_attempt_costs_one_GET_and_the_script_once_a_second) {
     EXPECT_THAT(questions(), ElementsAre("GET"));
     world.clock.advance(1s);
     world[0]->redis.history.may_evict = true;
-    EXPECT_THAT(questions(), ElementsAre("script", "replication", "memory", "stats", "GET"));
+    EXPECT_THAT(questions(), ElementsAre("script", "server", "replication", "memory", "stats", "GET"));
     EXPECT_THAT(questions(), ElementsAre("GET", "stats"));
 }
 
@@ -115,6 +115,29 @@ TEST_F(Marks, R43_a_restart_pauses_even_if_the_mark_has_survived) {
     world[0]->info.run_id = "another";
     client.pass(5ms);
     expect_pause("restarted");
+}
+
+struct BehindAProxy : Marks {
+    // The connection survives, and so does the mark.
+    void restart() {
+        ASSERT_TRUE(attempt());
+        world[0]->info.run_id = "next";
+        world[0]->says_of_mark = [](const Request& request) {
+            return request[1] == "server" ? std::optional{ModelReply::bulk("run_id:next\r\n")} : std::nullopt;
+        };
+        world.clock.advance(1s);
+    }
+};
+
+TEST_F(BehindAProxy, R43_a_restart_pauses) {
+    restart();
+    expect_pause("it has restarted");
+}
+
+TEST_F(BehindAProxy, R43_a_client_that_logged_in_before_a_restart_does_not_begin_the_pause_again) {
+    restart();
+    put_mark(0, 10s);
+    expect_pause("it has restarted", 20s);
 }
 
 TEST_F(Marks, R43_a_promotion_pauses_once_and_may_vanish) {

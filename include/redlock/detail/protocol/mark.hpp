@@ -52,6 +52,8 @@ struct ServerHistory {
     std::string run_id{};
     std::string evictions{};  ///< evicted_keys
     std::string promotion{};  ///< see promotion_of()
+
+    friend bool operator==(const ServerHistory&, const ServerHistory&) = default;
 };
 
 struct Mark : ServerHistory {
