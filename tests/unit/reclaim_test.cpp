@@ -199,6 +199,18 @@ TEST_F(Reclaim, R80_restores_nothing_after_the_pause) {
     EXPECT_FALSE(world.get(0, "name"));
 }
 
+TEST_F(Reclaim, R46_a_share_keeps_the_lock_through_a_flush_that_it_has_not_noticed) {
+    world.flush(0);
+    EXPECT_EQ(result_of(client.start_share(lease)).error(), errc::unreachable);
+    EXPECT_TRUE(extend(lease));
+}
+
+TEST_F(Reclaim, R46_a_share_keeps_the_lock_if_only_the_mark_is_gone) {
+    world.erase(0, "redlock-since");
+    EXPECT_EQ(result_of(client.start_share(lease)).error(), errc::unreachable);
+    EXPECT_TRUE(extend(lease));
+}
+
 TEST_F(Reclaim, R80_covers_readers_and_permits) {
     const LeasePtr reader = client.read("book", {.ttl = 10s});
     const LeasePtr permit = result_of(client.start_lock_all({"pool"}, {.ttl = 10s}, 3)).value();
