@@ -18,6 +18,7 @@
 #include <map>
 #include <mutex>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "integration/connection_parts.hpp"
@@ -304,6 +305,25 @@ class MovingName : public testing::Test {
     Options options = quarantined_for(5s);  // the name is looked up each second
     const LockOptions renewed{.ttl = 60s, .wait = patience, .renew = true};
 };
+
+TEST(SlowName, R82_a_late_lookup_fails_no_call_with_a_short_wait) {
+    RedisServer server{{.tcp = true}};
+    const std::string name = "late.slow.redlock.test";
+    slow_resolver().answer(name);
+    Options options = quarantined_for(1s);  // a client is idle after 200 ms
+    options.watch_idle = false;
+    options.quorum_timeout = options.node_timeout = 60ms;
+    Redlock locks{"redis://" + name + ":" + std::to_string(server.port()), options};
+    ASSERT_TRUE(got(locks.lock("first", {.ttl = 10s, .wait = patience})));
+    const auto is_granted_after_idling = [&] {
+        std::this_thread::sleep_for(250ms);  // the idle time is the condition
+        slow_resolver().forget(name);
+        const bool is_granted = got(locks.lock("name", {.ttl = 1s, .wait = 5ms}));
+        slow_resolver().answer(name);
+        return is_granted;
+    };
+    EXPECT_TRUE(eventually(patience, is_granted_after_idling));
+}
 
 TEST_F(MovingName, R82_a_holder_follows_it_to_a_new_server_while_the_old_one_runs_on) {
     Redlock holder = connect();

@@ -41,6 +41,7 @@ class NameWatch {
         take_answer();
         if (lookup_) return;
         began_ = now;
+        hold_ends_ = now + longest_hold;
         follows_idle_ = was_idle;
         lookup_ = system_.look_up(host_);
         lookup_->wake_when_done(wake_up_);
@@ -60,10 +61,11 @@ class NameWatch {
 
     /// After an idle time, the name may have moved long ago, so the new server's pause protects nobody.
     [[nodiscard]] bool holds_requests(SteadyTime now) const noexcept {
-        return follows_idle_ && (seems_moved_ || (lookup_ && now < began_ + longest_hold));
+        return follows_idle_ && (seems_moved_ || (lookup_ && now < hold_ends_));
     }
     /// Returns when a late lookup stops holding requests.
-    [[nodiscard]] SteadyTime hold_ends() const noexcept { return began_ + longest_hold; }
+    [[nodiscard]] SteadyTime hold_ends() const noexcept { return hold_ends_; }
+    void end_hold() noexcept { hold_ends_ = {}; }
 
     /// A visit has found the connected server at this address.
     void on_same_server(std::string address) {
@@ -90,6 +92,7 @@ class NameWatch {
     std::vector<std::string> addresses_;  ///< known to lead to the connected server
     System::LookupPtr lookup_{};
     SteadyTime began_{};  ///< of the last lookup
+    SteadyTime hold_ends_{};
     SteadyTime used_at_{};
     bool seems_moved_ = false;
     bool follows_idle_ = false;  ///< the last lookup began after an idle time
