@@ -170,6 +170,18 @@ TEST_F(InAPause, R81_an_adoption_does_not_count_in_it_and_waits) {
     EXPECT_EQ(took(), 30s);
 }
 
+TEST_F(InAPause, R81_a_stop_token_ends_the_wait_of_an_adoption) {
+    const std::stop_source stop;
+    world.put(0, "name", "token", 1min);
+    world[0]->says_of_mark = [source = stop](const Request& /*request*/) mutable {
+        source.request_stop();
+        return std::optional<ModelReply>{};
+    };
+    EXPECT_EQ(locks->adopt("name", Token::parse("token"), {.stop = stop.get_token()}).error(),
+              errc::cancelled);
+    EXPECT_EQ(took(), 0s);
+}
+
 // A snapshot may have brought back the key of a lock that another client has had since.
 TEST_F(InAPause, R25_a_handoff_is_not_adopted_in_it) {
     const Handoff handoff = locks->try_lock("name", 20s).value().detach();
