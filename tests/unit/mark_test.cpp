@@ -123,7 +123,8 @@ struct BehindAProxy : Marks {
         ASSERT_TRUE(attempt());
         world[0]->info.run_id = "next";
         world[0]->says_of_mark = [](const Request& request) {
-            return request[1] == "server" ? std::optional{ModelReply::bulk("run_id:next\r\n")} : std::nullopt;
+            return request[1] == "server" ? std::optional{ModelReply::words("run_id:next\r\n")}
+                                          : std::nullopt;
         };
         world.clock.advance(1s);
     }

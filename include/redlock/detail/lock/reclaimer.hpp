@@ -2,6 +2,7 @@
 // Puts a lease's keys back on nodes that have forgotten them, while their pause keeps rivals out (R80).
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -66,14 +67,13 @@ class Reclaimer {
     Task<Restore> restore(Lease& lease, const Round& failed, Call* call) {
         const RoundPtr round = may_help(failed) ? rounds_.restore(lease) : nullptr;
         if (!round) co_return Restore::answered;
-        const std::size_t asked = scheduler_.nodes().count_forgetful(failed);
         for (std::size_t i = 0; i < scheduler_.size(); ++i) {
             if (!scheduler_.nodes()[i].has_forgotten_keys_of(failed)) round->skip(i);
         }
         co_await scheduler_.verdict_of(round, call);
         const auto has_answered = [](const Ballot& ballot) { return is_answer(ballot.vote); };
         Restore outcome =
-            count_if(round->ballots, has_answered) < asked ? Restore::unanswered : Restore::answered;
+            std::ranges::all_of(round->ballots, has_answered) ? Restore::answered : Restore::unanswered;
         const auto has_counter = [](const Ballot& ballot) {
             return ballot.vote == Vote::absent && !ballot.values.empty();
         };
