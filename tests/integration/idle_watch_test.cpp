@@ -58,7 +58,7 @@ TEST_F(IdleClient, logs_the_outage_and_its_end) {
         eventually(patience, [&] { return warnings.so_far("its quarantine is over").size() > before; }));
 }
 
-TEST_F(IdleClient, sends_one_request_for_each_look_and_four_more_once_a_second) {
+TEST_F(IdleClient, sends_one_request_for_each_look_and_five_more_once_a_second) {
     Redlock locks{server.uri(), options};
     use(locks);
     const auto began = std::chrono::steady_clock::now();
@@ -72,7 +72,7 @@ TEST_F(IdleClient, sends_one_request_for_each_look_and_four_more_once_a_second) 
     const std::int64_t sections = count("INFO");
     const std::int64_t scripts = count("EVAL");
     EXPECT_LE(scripts, times(1s));
-    EXPECT_LE(sections, 3 * scripts);
+    EXPECT_LE(sections, 4 * scripts);
     EXPECT_LE(times_asked - scripts, times(250ms)) << "each script calls TIME too";
     for (const char* other : {"EVALSHA", "SET", "PING", "CLIENT"}) EXPECT_EQ(count(other), 0) << other;
 }

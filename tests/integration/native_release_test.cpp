@@ -265,8 +265,8 @@ FakeNode proxy_of(const NewVersion& version, std::function<Answer(const Request&
     return scripted_node([version, on_command = std::move(on_command)](const Request& request) -> Answer {
         if (request.at(0) == version.command) return on_command(request);
         if (request.at(0) != "INFO") return agreeable_answer(request);
-        return bulk(std::string{version.info} +
-                    "\r\nrun_id:one\r\nuptime_in_seconds:86400\r\nrole:master\r\n");
+        return bulk(std::string{version.info} + "\r\nrun_id:" + std::string(40, 'f') +
+                    "\r\nuptime_in_seconds:86400\r\nrole:master\r\n");
     });
 }
 

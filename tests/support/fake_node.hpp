@@ -177,8 +177,9 @@ class FakeNode {
 }
 
 // Answers such a request like a server that has forgotten nothing since 1970.
-[[nodiscard]] inline Answer old_mark_answer(const Request& request) {
-    return bulk(request[0] == "GET" ? "0 - - -" : "1800000000000\n0 - - -");
+[[nodiscard]] inline Answer old_mark_answer(const Request& request,
+                                            const std::string& run_id = std::string(40, 'f')) {
+    return bulk((request[0] == "GET" ? "0 " : "1800000000000\n0 ") + run_id + " - -");
 }
 
 // Replies like a correct master with only an old mark: OK to a SET, 1 to a script, valid replies to a login.

@@ -137,6 +137,7 @@ TEST_F(BehindAProxy, R43_a_restart_pauses) {
 
 TEST_F(BehindAProxy, R43_a_client_that_logged_in_before_a_restart_does_not_begin_the_pause_again) {
     restart();
+    world.clock.advance(10s);
     put_mark(0, 10s);
     expect_pause("it has restarted", 20s);
 }
