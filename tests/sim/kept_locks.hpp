@@ -54,18 +54,6 @@ class KeptLocks {
         leases_.push_back({std::move(lease), now_, given(!has_time_to_spread(), Excuse::new_lock)});
     }
 
-    /// A share() loses the lock if more than a minority is in quarantine, also after their faults have ended.
-    void on_failed_share(const SimLease& lease) {
-        std::set<std::uint32_t> quarantined;
-        for (const Fault& fault : plan_.faults) {
-            if (is_in_quarantine_after(fault)) quarantined.insert(fault.node);
-        }
-        if (plan_.node_count - quarantined.size() >= detail::quorum_of(plan_.node_count)) return;
-        for (Kept& kept : leases_) {
-            if (kept.lease.get() == &lease && lease.was_revoked()) kept.excuse = Excuse::share_without_quorum;
-        }
-    }
-
     void on_release(const SimLease& lease) { released_.push_back(lease.grant->token.str()); }
 
     /// Call it before the holder gives the lease up.

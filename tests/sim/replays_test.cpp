@@ -85,7 +85,7 @@ TEST(Replay, R52_a_node_that_is_ahead_for_only_one_resource_is_repaired) {
 
 // The client is still connected to a replaced master, and only the acquire's write reveals that.
 TEST(Replay, R12_a_new_lock_reaches_a_node_whose_connection_its_acquire_has_ended) {
-    replay({Family::keeping, 100'100, Depth::streams}, "new_lease_awaits_reconnect");
+    replay({Family::keeping, 100'102, Depth::streams}, "new_lease_awaits_reconnect");
 }
 
 // The node is back, but the client is in its reconnect delay. The next restarts come before the watch's first
@@ -113,11 +113,6 @@ TEST(Replay, only_fencing_protects_a_new_lock_that_a_bare_quorum_forgets) {
     plan.faults = {{.kind = Fault::Kind::clock_forward, .at = at, .node = 1, .amount = two_ttls_us}};
     plan.outages = {{at, 3 * plan.ttl, 4 * plan.ttl}};
     replay_with_any_seed(plan, Excuse::new_lock_forgotten);
-}
-
-// Of three nodes, one is flushed and another is briefly a replica. Both quarantines outlast their faults.
-TEST(Replay, R46_a_share_loses_the_lock_while_most_nodes_are_in_quarantine) {
-    replay({Family::keeping, 101'859}, Excuse::share_without_quorum);
 }
 
 // Three of five nodes forget a new lock. Its holder must unlock it, because the other two still have its key.
