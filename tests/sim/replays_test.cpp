@@ -115,6 +115,11 @@ TEST(Replay, only_fencing_protects_a_new_lock_that_a_bare_quorum_forgets) {
     replay_with_any_seed(plan, Excuse::new_lock_forgotten);
 }
 
+// The name has many addresses for one server, whose slow disk lets every login time out.
+TEST(Replay, R82_a_visit_to_a_slow_server_ends_no_connection) {
+    replay({Family::keeping, 101'607, Depth::streams}, "visit_to_slow_server");
+}
+
 // Three of five nodes forget a new lock. Its holder must unlock it, because the other two still have its key.
 TEST(Replay, R12_a_holder_unlocks_a_lock_that_it_has_lost) {
     if (!has_assertions) GTEST_SKIP() << "marks need REDLOCK_ASSERTIONS";

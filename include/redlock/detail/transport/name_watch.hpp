@@ -74,6 +74,10 @@ class NameWatch {
         seems_moved_ = has_failed_ = false;
     }
 
+    /// A visit has found a server that is too slow for a login. If that is ours, a new connection would fail.
+    /// Otherwise no other client can lock there yet. So the next lookup decides.
+    void on_slow_server() noexcept { seems_moved_ = false; }
+
     /// A visit has reached no server. Returns true if the connection must end, because other clients may.
     /// One of a server's many addresses may be down, so a busy connection gets a second visit.
     [[nodiscard]] bool on_no_server() noexcept {
