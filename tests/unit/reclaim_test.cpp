@@ -171,7 +171,9 @@ TEST_F(Reclaim, R80_waits_for_a_restarted_node_that_refuses_writes) {
         return request[0] == "EVAL" ? std::optional{refusal} : std::nullopt;
     };
     client.pass(1s);
-    EXPECT_EQ(extend(lease).error(), errc::unknown);
+    const Failure failure = extend(lease).error();
+    EXPECT_EQ(failure, errc::unknown);
+    EXPECT_NE(failure.message().find("NOREPLICAS"), std::string::npos) << failure.message();
     EXPECT_GT(owned_for(lease), 5s);
     world[0]->says = world[0]->says_of_mark = nullptr;
     EXPECT_TRUE(extend(lease));
