@@ -120,6 +120,11 @@ TEST(Replay, R82_a_visit_to_a_slow_server_ends_no_connection) {
     replay({Family::keeping, 101'607, Depth::streams}, "visit_to_slow_server");
 }
 
+// The retry delays are longer than the quarantine, and each wait ends in a new pause.
+TEST(Replay, R81_a_call_waits_for_only_one_arrival) {
+    replay({Family::readers, 617'605'951'861}, "arrived_again");
+}
+
 // Three of five nodes forget a new lock. Its holder must unlock it, because the other two still have its key.
 TEST(Replay, R12_a_holder_unlocks_a_lock_that_it_has_lost) {
     if (!has_assertions) GTEST_SKIP() << "marks need REDLOCK_ASSERTIONS";

@@ -10,6 +10,7 @@
 #include <stop_token>
 #include <utility>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/scope_exit.hpp"
 #include "redlock/detail/engine/engine.hpp"
@@ -42,10 +43,11 @@ class Arrival {
     Arrival(Engine& engine, RoundFactory& rounds, LeaseEvents& events, const Reporter* reporter)
         : engine_{engine}, rounds_{rounds}, events_{events}, reporter_{reporter} {}
 
-    /// Runs the task that `begin()` returns. If it fails for that pause, runs another one afterwards.
+    /// Runs the task that `begin()` returns. If it fails for that pause, runs another one afterwards. The
+    /// Redlock may arrive again meanwhile, but a call waits for only one arrival.
     template <class Begin>
     Task<Result<LeasePtr>> run(LockSpecPtr spec, Terms terms, Call* call, Begin begin) {
-        for (;;) {
+        for (std::uint64_t arrival = 0;;) {
             Task<Result<LeasePtr>> task = begin(spec);
             Result<LeasePtr> result = co_await task;
             if (result || (result.error() != errc::unreachable && result.error() != errc::unknown))
@@ -53,7 +55,11 @@ class Arrival {
             if (!engine_.is_driver()) co_await engine_.next_turn(nullptr);
             note_pause(engine_, result.error());
             if (result.error().quarantine_remaining()) events_.on_pause();
-            if (!terms.waits || engine_.is_ending() || !engine_.nodes().pauses().awaited()) co_return result;
+            Pauses& pauses = engine_.nodes().pauses();
+            if (!terms.waits || engine_.is_ending() || !pauses.awaited()) co_return result;
+            if (arrival == 0) arrival = pauses.arrivals();
+            REDLOCK_MARK("arrived_again", arrival != pauses.arrivals());
+            if (arrival != pauses.arrivals()) co_return result;
             std::optional<Failure> failure = co_await sit_out(spec, terms, call);
             if (failure) co_return *std::move(failure);
         }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -62,9 +63,13 @@ class Pauses {
             std::chrono::milliseconds whole{0};
             for (const Node& node : nodes_) whole = std::max(whole, node.eligibility().pause());
             awaited_until_ = now + (whole + time_to_mark);
+            ++arrivals_;
         }
         return awaited_until_ && !has_passed(*awaited_until_, now + *time) ? time : std::nullopt;
     }
+
+    /// Counts the arrivals that have found a pause.
+    [[nodiscard]] std::uint64_t arrivals() const noexcept { return arrivals_; }
 
    private:
     static constexpr std::chrono::seconds longest_wait{90};
@@ -76,6 +81,7 @@ class Pauses {
     const std::chrono::milliseconds quarantine_ = quarantine_of(context_.options());
     std::optional<TimePoint> last_attempt_;
     std::optional<TimePoint> awaited_until_;  ///< a pause that ends later has begun since
+    std::uint64_t arrivals_ = 0;
     bool is_arriving_ = false;
 };
 
