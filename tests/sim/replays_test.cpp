@@ -125,6 +125,11 @@ TEST(Replay, R81_a_call_waits_for_only_one_arrival) {
     replay({Family::readers, 617'605'951'861}, "arrived_again");
 }
 
+// Two of five nodes have restarted, and they and a third answer later than the patience.
+TEST(Replay, R80_a_reclaim_on_slow_nodes_leaves_the_renewal_open) {
+    replay({Family::keeping, 1'777'045'301'217}, "reclaim_left_open");
+}
+
 // Three of five nodes forget a new lock. Its holder must unlock it, because the other two still have its key.
 TEST(Replay, R12_a_holder_unlocks_a_lock_that_it_has_lost) {
     if (!has_assertions) GTEST_SKIP() << "marks need REDLOCK_ASSERTIONS";

@@ -45,6 +45,9 @@ class Reclaimer {
         const auto is_lost = [&] { return round->tally.is_denied() && last != Restore::unanswered; };
         for (int tries = 0; may_help(*round); ++tries) {
             if (tries >= 3 && has_passed(began + 500ms, scheduler_.now())) co_return is_lost();
+            // On slow nodes each try would time out. The caller keeps this round open instead (R76).
+            REDLOCK_MARK("reclaim_left_open", last == Restore::unanswered && round->is_unanswered());
+            if (last == Restore::unanswered && round->is_unanswered()) co_return false;
             if (tries > 0) co_await scheduler_.sleep_until(scheduler_.now() + 1ms * (1 << tries), call);
             last = co_await restore(lease, *round, call);
             if (last == Restore::lifted) last = co_await restore(lease, *round, call);
