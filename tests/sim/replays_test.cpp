@@ -130,6 +130,11 @@ TEST(Replay, R80_a_reclaim_on_slow_nodes_leaves_the_renewal_open) {
     replay({Family::keeping, 1'777'045'301'217}, "reclaim_left_open");
 }
 
+// The name has many addresses for one server, which has too many clients.
+TEST(Replay, R82_a_visit_that_fails_gives_its_own_reason) {
+    replay({Family::clusters, 132'450'692'357, Depth::streams}, "name_moved");
+}
+
 // Three of five nodes forget a new lock. Its holder must unlock it, because the other two still have its key.
 TEST(Replay, R12_a_holder_unlocks_a_lock_that_it_has_lost) {
     if (!has_assertions) GTEST_SKIP() << "marks need REDLOCK_ASSERTIONS";
