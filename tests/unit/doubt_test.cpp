@@ -114,16 +114,6 @@ TEST_F(Doubts, R79_is_final_but_renewals_and_reclaims_go_on) {
     EXPECT_EQ(events->other_losses, 0);
 }
 
-// The process was stopped, so nobody has noticed the doubt before the yes.
-TEST_F(Doubts, R79_a_late_yes_does_not_undo_it) {
-    const auto extension = client.start_extend(lease, 1h);
-    client.pass(0ms);
-    world.let_arrive();
-    world.clock.advance(30s);
-    EXPECT_FALSE(result_of(extension));
-    EXPECT_EQ(owned_for(lease), 0s);
-}
-
 struct DoubtInTheCore : testing::Test {
     DoubtInTheCore() { reading->modes = "1"; }
 
@@ -139,6 +129,17 @@ TEST_F(DoubtInTheCore, R79_votes_from_a_quarantine_ago_give_no_lease) {
     ASSERT_TRUE(round->has_quorum());
     EXPECT_FALSE(detail::Lease::first(writing, *round, core.now() + 30s));
     EXPECT_TRUE(detail::Lease::first(writing, *round, core.now() + 29s));
+}
+
+// The process was stopped, so nobody has noticed the doubt before the yes.
+TEST_F(DoubtInTheCore, R79_a_late_yes_does_not_undo_it) {
+    const auto lease = core.acquire(writing, 1h);
+    core.world.clock.advance(20s);
+    const auto look = core.ask(core.requests().confirm(*lease));
+    ASSERT_TRUE(look->has_quorum());
+    core.world.clock.advance(10s);
+    lease->confirm_keys(*look, core.now());
+    EXPECT_EQ(lease->owned_for(core.now()), 0s);
 }
 
 TEST_F(DoubtInTheCore, R79_a_lease_that_is_passed_on_takes_its_doubt_along) {
