@@ -129,6 +129,15 @@ TEST_F(Reclaim, R80_outlasts_the_key_and_the_counter_of_an_attempt_that_did_not_
     EXPECT_EQ(lease->grant->ceiling.confirmed(), fence + 1000);
 }
 
+// The restore takes the first key, although the second one's counter is in the way.
+TEST_F(Reclaim, R80_lifts_the_ceiling_for_any_resource_of_a_lock) {
+    const LeasePtr pair = result_of(client.start_lock_all({"first", "second"}, {.ttl = 10s})).value();
+    world.flush(0);
+    world.put(0, detail::fence_key("second"), std::to_string(pair->grant->fences()[1] + 1000), 1h);
+    EXPECT_TRUE(extend(pair));
+    EXPECT_EQ(world.get(0, "second"), pair->grant->token.str());
+}
+
 TEST_F(Reclaim, R80_the_will_gets_the_lifted_number_only_after_a_yes) {
     const auto will = detail::make_ref<RaisedWill>();
     ASSERT_FALSE(lease->grant->will.write(will, *lease->spec, lease->grant->token, {}));

@@ -82,7 +82,8 @@ class Reclaimer {
         };
         if (count_if(round->ballots, has_counter) == 0) co_return outcome;
 
-        // If the node has our token, the counter may be that of a later adopter, whom we must not overtake.
+        // If the node has all our keys, the counter may be that of a later adopter, whom we must not
+        // overtake.
         const RoundPtr watch =
             rounds_.ask(watch_command(lease.current_spec(), lease.grant->token), round_kinds::ask_all, {});
         for (std::size_t i = 0; i < scheduler_.size(); ++i) {

@@ -100,13 +100,11 @@ inline constexpr std::int64_t never_waited = fencing_token_max;
     return {kind, std::move(writer), &reader_extend_script};
 }
 
-/// Asks whether the token still holds the first resource, as a reader or a writer.
+/// Asks whether the token still holds every resource, as a reader or a writer.
 [[nodiscard]] inline Command watch_command(const LockSpec& spec, const Token& token) {
-    LockSpec first{{spec.resources.front()}};
-    if (spec.modes.starts_with('1')) first.modes.push_back('1');
     return {Command::Kind::watch,
-            begin_reader_script(watch_script, first, token.str(), /*with_counters=*/false,
-                                /*with_sets=*/first.has_readers()),
+            begin_reader_script(watch_script, spec, token.str(), /*with_counters=*/false,
+                                /*with_sets=*/spec.has_readers()),
             &watch_script};
 }
 

@@ -319,10 +319,13 @@ inline constexpr Script leave_script{
      lua::notify_next, lua::writer_ahead, lua::wake, leave_text}};
 
 /// With this script a holder watches its nodes (R64).
-/// KEYS: one resource, and its set of readers if it is read. ARGV: token, mode. Returns 1 if the token holds
-/// the resource, and 0 otherwise. The script writes nothing, so it costs the node no fsync.
+/// KEYS: the resources, and their sets of readers if any is read. ARGV: token, modes. Returns 1 if the token
+/// holds them all, and 0 otherwise. The script writes nothing, so it costs the node no fsync.
 inline constexpr std::string_view watch_text = R"(
-return holds(look(1)) and 1 or 0)";
+for i = 1, k do
+  if not holds(look(i)) then return 0 end
+end
+return 1)";
 inline constexpr Script watch_script{19, {lua::ask, lua::clock, lua::reading_in, lua::resources, watch_text}};
 
 }}}  // namespace redlock::detail
