@@ -261,7 +261,7 @@ TEST_F(ModelAgainstRedis, agrees_on_who_holds_a_watched_key) {
         compare(source.next(), client_);
         writes += holds(writing);
         reads += holds(reading);
-        EXPECT_LE(holds(detail::LockSpec{{"green", "red"}}), holds(writing));
+        EXPECT_LE(holds(detail::LockSpec{{"blue", "red"}}), holds(writing));
     }
     EXPECT_GE(std::min(writes, reads), 20);
 }
