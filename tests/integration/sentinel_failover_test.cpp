@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Real sentinels, and real failovers under load.
 #include <chrono>
+#include <future>
 #include <string>
 #include <thread>
 #include <vector>
@@ -111,8 +112,10 @@ TEST(SentinelFailover, R25_the_new_master_votes_after_the_quarantine_and_exclusi
     EXPECT_EQ(killed.command_stat("evalsha") + killed.command_stat("eval"), 0U)
         << "no client may log in to the old master";
 
-    setup.fail_over();
+    // The load begins the pause at the promotion, so it may be over before all sentinels agree.
+    auto failover = std::async(std::launch::async, [&] { setup.fail_over(); });
     ASSERT_TRUE(comes_to_vote(witness, 2, Vote::quarantined));
+    failover.get();
     ASSERT_TRUE(comes_to_vote(witness, 2, Vote::granted));
     EXPECT_TRUE(load.goes_on());
     EXPECT_EQ(load.overlaps(), 0U);
