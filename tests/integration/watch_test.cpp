@@ -208,7 +208,9 @@ TEST_F(WatchedServers, a_writer_gets_its_key_back_beside_polling_readers) {
     DelayProxy to_writer{cluster.uris(), 5ms};
     const DelayProxy to_readers{cluster.uris(), 5ms};
     Redlock writer{to_writer.uris(), options};
-    Redlock readers{to_readers.uris(), patient()};
+    Options careless = patient();
+    careless.restart_quarantine = 0ms;  // or they would spare the restarted node
+    Redlock readers{to_readers.uris(), careless};
     const Lock lock = writer.lock("a", how).value();
     ASSERT_TRUE(comes_to_all(lock));
     std::vector<std::jthread> pollers(40);
