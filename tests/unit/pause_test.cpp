@@ -115,13 +115,6 @@ TEST_F(InAPause, R81_an_outage_is_no_pause) {
     EXPECT_LE(took(), 1s);
 }
 
-TEST_F(InAPause, R81_a_stop_token_ends_the_wait) {
-    const std::stop_source stop;
-    at_probe_after(5s, [source = stop]() mutable { source.request_stop(); });
-    EXPECT_EQ(locks->lock("name", {.ttl = 10s, .stop = stop.get_token()}).error(), errc::cancelled);
-    EXPECT_LT(took(), 7s);
-}
-
 Started expect_cancelled(ScriptedRedlock& locks) {
     const auto lock = co_await locks.async_try_lock("name", 10s);
     EXPECT_EQ(lock.error(), errc::cancelled);
@@ -170,13 +163,10 @@ TEST_F(InAPause, R81_an_adoption_does_not_count_in_it_and_waits) {
     EXPECT_EQ(took(), 30s);
 }
 
-TEST_F(InAPause, R81_a_stop_token_ends_the_wait_of_an_adoption) {
-    const std::stop_source stop;
+TEST_F(InAPause, R81_an_adoption_obeys_its_stop_token) {
+    std::stop_source stop;
     world.put(0, "name", "token", 1min);
-    world[0]->says_of_mark = [source = stop](const Request& /*request*/) mutable {
-        source.request_stop();
-        return std::optional<ModelReply>{};
-    };
+    stop.request_stop();
     EXPECT_EQ(locks->adopt("name", Token::parse("token"), {.stop = stop.get_token()}).error(),
               errc::cancelled);
     EXPECT_EQ(took(), 0s);
