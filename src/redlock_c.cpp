@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The only source file of redlock::c. It defines the functions of <redlock/c.h> through the public C++
-// interface; from detail/ it takes only helpers for texts, threads and forks. Compile it as C++23, with:
+// interface; from detail/ it takes only helpers for texts, settings, threads and forks. Compile it as C++23,
+// with:
 // - REDLOCK_C_TLS, for rediss:// nodes. This needs OpenSSL.
 // - REDLOCK_C_EXPORT, to keep the functions visible under -fvisibility=hidden.
 #include <pthread.h>
@@ -30,6 +31,7 @@
 #include <vector>
 
 #include "redlock/c.h"
+#include "redlock/detail/api/production.hpp"
 #include "redlock/detail/api/standard_error.hpp"
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/format.hpp"
@@ -56,26 +58,16 @@ using std::chrono::milliseconds;
 
 // ---- codes and messages ----------------------------------------------------------------------------------
 
-/// Rewrites the remedies that name something which only C++ has.
-[[nodiscard]] static const Wording& words_of_c() {
-    // The log may still write during exit().
-    static const Wording& wording = *new Wording{{
-        {"LockOptions::wait or wait_unreachable", "the wait"},
-        {"raise LockOptions::wait", "raise the wait"},
-        {"raise Options::quorum_timeout, and the ttl to ten times that", "move Redis closer"},
-        {"raise Options::quorum_timeout", "move Redis closer"},
-        {"raise Options::backlog, or make fewer concurrent calls", "make fewer concurrent calls"},
-        {"within Options::connect_timeout", "within a second"},
-        {"set fencing = false and restart_quarantine = 0, and use no readers", "use another service"},
-        {"check(name), with the name of a resource", "redlock check NAME, with the name of a lock"},
-        {"pass redlock::openssl_tls to Settings", "the setting ca if its CA is private"},
-        {"point the include path and the library path at the same hiredis",
-         "build redlock's C library with the hiredis that your program links (docs/reference/builds.md)"},
-        {"redlock::forever", "REDLOCK_FOREVER"},
-        {"this Redlock was made before a fork; make", "the client was opened before a fork; open"},
-    }};
-    return wording;
-}
+static constexpr Wording c_wording{.tls = "the setting ca if its CA is private",
+                                   .fencing = "",
+                                   .node_timeout = "",
+                                   .quorum_timeout = "",
+                                   .connect_timeout = "",
+                                   .backlog = "",
+                                   .wait = "the wait",
+                                   .wait_unreachable = "the wait",
+                                   .endless = "REDLOCK_FOREVER",
+                                   .check = "redlock check NAME, with the name of a lock"};
 
 static int report(redlock_error* error, int code, std::string_view message) noexcept {
     if (error == nullptr) return code;
@@ -93,7 +85,7 @@ static int report(redlock_error* error, int code, std::string_view message) noex
 /// The code stays even if no memory is left for the message.
 template <class Describe>
 static int report_described(redlock_error* error, int code, const Describe& describe) noexcept try {
-    return error == nullptr ? code : report(error, code, words_of_c().of(describe()));
+    return error == nullptr ? code : report(error, code, describe());
 } catch (const std::bad_alloc&) {
     return report(error, code, "out of memory");
 }
@@ -184,8 +176,8 @@ class UserLog {
     UserLog(redlock_log_fn function, void* context) : function_{function}, context_{context} {}
 
     void write(Level level, std::string_view text) {
-        const std::string line = wording_.of(text);
-        if (function_ == nullptr) return standard_error_(level, line);
+        if (function_ == nullptr) return standard_error_(level, text);
+        const std::string line{text};
         const std::lock_guard lock{mutex_};
         if (!is_closed_) function_(context_, level == Level::error ? LOG_ERR : LOG_WARNING, line.c_str());
     }
@@ -201,7 +193,6 @@ class UserLog {
     const redlock_log_fn function_;
     void* const context_;
     const StandardError standard_error_{};
-    const Wording& wording_ = words_of_c();  ///< made now, so that no fork finds our thread making it
     const ForkMark fork_mark_{};
     std::recursive_mutex mutex_;  ///< the function may close its client
     bool is_closed_ = false;
@@ -331,7 +322,8 @@ REDLOCK_C_API int redlock_open(const char* const* settings, redlock_log_fn log, 
         const auto write = [user_log](redlock::Level level, std::string_view text) {
             user_log->write(level, text);
         };
-        auto found = redlock::Settings::from(c::entries_of(settings), c::make_tls, write);
+        auto found =
+            redlock::detail::settings_from(c::entries_of(settings), c::c_wording, c::make_tls, write);
         found.options.fail_on_wrong_login = true;
         *client = new redlock_client{found, user_log};
         return {};

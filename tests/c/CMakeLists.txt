@@ -31,5 +31,3 @@ add_library(redlock_without_exceptions OBJECT without_exceptions.cpp)
 redlock_as_old_code(redlock_without_exceptions)
 target_sources(redlock_c_tests PRIVATE $<TARGET_OBJECTS:redlock_without_exceptions>)
 
-add_test(NAME c.phrases COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/check_phrases.py")
-set_tests_properties(c.phrases PROPERTIES LABELS c TIMEOUT 60)

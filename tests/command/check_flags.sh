@@ -74,29 +74,3 @@ expect 125 'ü\\x1b\[31m\\x0ab' --nodes-file "$directory/ü"$'\e[31m\nb' inspect
 expect 125 '\\x1b' --node-timeout $'\e[31m' inspect x
 kill -STOP "${pids[0]}"
 expect 2 'raise --connect-timeout and --node-timeout' --nodes "${REDLOCK_NODES%%,*}" --connect-timeout 50ms check
-
-# Many findings are hard to provoke. So each option in the library's texts must be part of a replaced phrase.
-python3 - "$(dirname -- "${BASH_SOURCE[0]}")/../.." <<'END'
-import pathlib, re, sys
-
-def strings(path):
-    code = re.sub(r'(?m)^\s*(//|#).*', '', path.read_text('utf-8'))
-    return re.findall(r'"((?:[^"\\\n]|\\.)*)"', re.sub(r'"\s*\n\s*"', '', code))
-
-root = pathlib.Path(sys.argv[1])
-library = root / 'include/redlock'
-tables = root / 'tools/command/settings/messages.cpp', library / 'detail/settings/phrases.hpp'
-phrases = [s for table in tables for s in strings(table) if re.search(r'::|_.* | .*_|\w\(', s)]
-phrases.sort(key=len, reverse=True)
-fields = re.findall(r'(?m)^    [\w:<>]+ ([a-z]+_\w+)(?:\{| =)', (library / 'options.hpp').read_text('utf-8'))
-assert 'node_timeout' in fields
-option = re.compile(r'Options::(?!min_version)\w|\bcheck\(|\b(' + '|'.join(fields) + r')\b')
-# The command checks its arguments itself, and makes no asynchronous calls.
-unreached = {library / 'detail/client' / name for name in ('arguments.hpp', 'async_calls.hpp')}
-for folder in 'check', 'client', 'lock', 'protocol', 'engine', 'nodes', 'waiting', 'tls', '../tls':
-    for path in set((library / 'detail' / folder).iterdir()) - unreached:
-        for text in strings(path):
-            for phrase in phrases:
-                text = text.replace(phrase, '')
-            assert not option.search(text), f'{path}: the command has no words for: {text}'
-END

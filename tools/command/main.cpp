@@ -101,7 +101,7 @@ int parse_and_do(int argc, char** argv) {
         const bool lacks_subcommand = error.get_name() == "RequiredError" && app.get_subcommands().empty();
         return fail(app, words, (lacks_subcommand ? missing_subcommand(app) : error.what()) + "; see --help");
     } catch (const std::exception& error) {
-        return fail(app, words, in_our_words(message_of(error)));
+        return fail(app, words, message_of(error));
     }
 }
 

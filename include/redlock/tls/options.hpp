@@ -3,11 +3,16 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 
 #include "redlock/version.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI {
+
+namespace detail {
+struct Wording;
+}  // namespace detail
 
 /// A version of the TLS protocol.
 enum class TlsVersion : std::uint8_t { tls_1_2, tls_1_3 };
@@ -34,6 +39,8 @@ struct TlsOptions {
     std::string server_name{};
     /// The oldest version to accept. Versions before 1.2 are never used.
     TlsVersion min_version = TlsVersion::tls_1_2;
+    /// Internal: see Options::wording.
+    std::shared_ptr<const detail::Wording> wording{};
 };
 
 }}  // namespace redlock

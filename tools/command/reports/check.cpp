@@ -126,9 +126,6 @@ bool bars_this_machine(const Finding& finding) {
 Verdict verdict_on(redlock::Redlock& locks, const std::string& name, const Codes& codes) {
     Verdict verdict{locks.check(name).value()};
     auto& [report, voters, quorum, status, summary, accepted] = verdict;
-    for (Finding& finding : report.findings) {
-        for (std::string* text : {&finding.what, &finding.why, &finding.remedy}) *text = in_our_words(*text);
-    }
     accepted = accept_warnings(codes, report);
     voters = voters_in(report);
     quorum = redlock::detail::quorum_of(report.nodes.size());

@@ -3,8 +3,8 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdint>
 #include <ctime>
+#include <format>
 #include <map>
 
 #include <redlock/detail/base/format.hpp>
@@ -32,16 +32,15 @@ std::string local_time(WallTime time, const char* format) {
 
 std::string seconds(std::chrono::milliseconds time) {
     if (time < 0ms || time == redlock::forever) return "no end";
-    return joined({time / 1s, ".", time / 100ms % 10, " s"});
+    return std::format("{:.1f} s", static_cast<double>(time / 100ms) / 10);
 }
 
 std::string age_of(WallTime time) {
     const auto age = std::max(wall_now() - time, 0us);
-    const auto two_digits = [](std::int64_t number) { return joined({number / 10, number % 10}); };
-    if (age < 1min) return joined({age / 1s, "s"});
-    if (age < 1h) return joined({age / 1min, "m", two_digits(age / 1s % 60), "s"});
-    if (age < 24h) return joined({age / 1h, "h", two_digits(age / 1min % 60), "m"});
-    return joined({age / 24h, "d", two_digits(age / 1h % 24), "h"});
+    if (age < 1min) return std::format("{}s", age / 1s);
+    if (age < 1h) return std::format("{}m{:02}s", age / 1min, age / 1s % 60);
+    if (age < 24h) return std::format("{}h{:02}m", age / 1h, age / 1min % 60);
+    return std::format("{}d{:02}h", age / 24h, age / 1h % 24);
 }
 
 std::string holder_of(const std::string& digest, const std::string& owner) {
@@ -128,7 +127,7 @@ std::string description_of(const std::string& name, const Inspection& seen, cons
         table.add({node.report.endpoint, answer_of(node), holder_of(node),
                    node.holder.empty() ? "" : seconds(node.ttl),
                    node.fence == 0 ? "" : std::to_string(node.fence),
-                   names_readers ? reader_names("read by ", node) : in_our_words(node.report.detail)});
+                   names_readers ? reader_names("read by ", node) : node.report.detail});
     }
     return joined({redlock::detail::printable(name), ": ", summary_of(seen), "\n", remark, table.text()});
 }

@@ -29,7 +29,7 @@ std::string nodes_json(const redlock::Inspection& seen) {
                           {"readers", std::to_string(node.readers)},
                           {"remaining_ms", expires ? std::to_string(node.ttl.count()) : "null"},
                           {"fencing_counter", node.fence != 0 ? std::to_string(node.fence) : "null"},
-                          {"detail", json::text(in_our_words(node.report.detail))},
+                          {"detail", json::text(node.report.detail)},
                           {"reader_owners", json::texts(node.reader_owners)}}));
     }
     return json::object({{"nodes", json::array(nodes)}});

@@ -110,7 +110,6 @@ std::vector<redlock::NodeStatus> Nodes::refresh() {
         client_->engine().run(detail::gather_statuses(client_->engine()));
     for (std::size_t i = 0; i < size(); ++i) {
         const bool answers = statuses[i].state == State::up || statuses[i].state == State::quarantined;
-        statuses[i].detail = in_our_words(statuses[i].detail);
         left_out_[i] = answers ? "" : statuses[i].detail;
     }
     // A master that becomes a replica keeps its connections.

@@ -17,10 +17,22 @@
 #include <redlock/tls.hpp>
 #endif
 
+#include "settings/output.hpp"
+
 namespace command {
 namespace {
 
 namespace library = redlock::detail::settings;
+
+constexpr redlock::detail::Wording wording{.tls = "--ca if its CA is private",
+                                           .fencing = "",
+                                           .node_timeout = "--node-timeout",
+                                           .quorum_timeout = "--node-timeout",
+                                           .connect_timeout = "--connect-timeout",
+                                           .backlog = "",
+                                           .wait = "--wait",
+                                           .wait_unreachable = "--node-timeout",
+                                           .check = "redlock check NAME, with the name of a lock"};
 
 std::shared_ptr<const redlock::Tls> make_tls([[maybe_unused]] const redlock::TlsOptions& options) {
 #ifdef REDLOCK_COMMAND_TLS
@@ -33,8 +45,8 @@ std::shared_ptr<const redlock::Tls> make_tls([[maybe_unused]] const redlock::Tls
 /// Writes what a program's default log writes, and more with --verbose.
 class Log final : public redlock::detail::CombinedObserver {
    public:
-    Log(const Settings& settings, const library::LoginHint::Texts& login_hint)
-        : CombinedObserver{{log_for(settings), std::make_shared<library::LoginHint>(login_hint, say)}},
+    explicit Log(const Settings& settings)
+        : CombinedObserver{{log_for(settings)}},
           is_verbose_{settings.verbosity > 0},
           steps_{redlock::log_to(write, is_verbose_ ? Level::debug : Level::warning)} {}
 
@@ -83,8 +95,8 @@ redlock::Options options_of(const Settings& settings, const redlock::Endpoints& 
     options.node_timeout = milliseconds_of(settings.node_timeout_s, "--node-timeout");
     options.connect_timeout = milliseconds_of(settings.connect_timeout_s, "--connect-timeout");
     options.client_name = "redlock-command";
-    const auto hint = library::add_settings<redlock::Redlock>(options, settings.sources, nodes, make_tls);
-    options.observer = std::make_shared<Log>(settings, hint);
+    library::add_settings(options, settings.sources, nodes, wording, make_tls);
+    options.observer = std::make_shared<Log>(settings);
     return options;
 }
 
@@ -92,5 +104,13 @@ redlock::Redlock connect(const Settings& settings) {
     const redlock::Endpoints nodes = nodes_of(settings);
     return redlock::Redlock{nodes, options_of(settings, nodes)};
 }
+
+std::string message_of(const std::exception& error) { return std::string{redlock::detail::words_for(error)}; }
+
+void say_error(const std::exception& error) { say(message_of(error)); }
+
+void say(const std::string& text) { write_message("redlock: " + redlock::detail::printable(text)); }
+
+void print_line(const std::string& text) { write_all(STDOUT_FILENO, text + "\n"); }
 
 }  // namespace command

@@ -5,7 +5,6 @@
 #include <chrono>
 #include <exception>
 #include <string>
-#include <string_view>
 
 #include <redlock/detail/settings/durations.hpp>
 #include <redlock/detail/settings/sources.hpp>
@@ -47,15 +46,10 @@ using redlock::detail::settings::seconds_in;
 /// contains a password.
 [[nodiscard]] redlock::Redlock connect(const Settings& settings);
 
-/// Replaces the names of the library's options with the command's flags. Leaves URIs and text in single
-/// quotes unchanged, so put names and paths in quotes.
-[[nodiscard]] std::string in_our_words(std::string_view text);
-
 /// Returns what() without the library's prefix "redlock: ".
 [[nodiscard]] std::string message_of(const std::exception& error);
 
-/// These write one line to standard error, in one write. They apply in_our_words() and escape control
-/// characters, including newlines.
+/// These write one line to standard error, in one write. They escape control characters, including newlines.
 void say(const std::string& text);
 void say_error(const std::exception& error);
 

@@ -216,7 +216,7 @@ class LogObserver : public Observer {
             return {"Redis no longer has it", "look for deletions, and for a restart from an old snapshot"};
         if (event.reason == LostEvent::Reason::unconfirmed) {
             return {"Redis has not confirmed it for the time of the quarantine",
-                    "check Redis and the network, or raise Options::restart_quarantine in all clients"};
+                    "check Redis and the network, or raise the quarantine in all clients"};
         }
         if (event.reason == LostEvent::Reason::renew_limit) {
             return {"it was renewed up to its renew_limit",

@@ -5,9 +5,7 @@
 #include <memory>
 #include <stdexcept>
 #include <string>
-#include <utility>
 
-#include "redlock/detail/api/binding.hpp"
 #include "redlock/detail/api/standard_error.hpp"
 #include "redlock/detail/api/summing_log.hpp"
 #include "redlock/detail/base/format.hpp"
@@ -26,38 +24,29 @@ inline std::shared_ptr<const Tls> refuse_tls(const TlsOptions& /*options*/) {
         "Settings::from_environment() or Settings::from()"};
 }
 
-template <class Locks>
-[[nodiscard]] Settings settings_from(const settings::Sources& sources, const Settings::MakeTls& make_tls,
-                                     const Settings::Log& log) {
-    const auto warn = [log](const std::string& text) { log(Level::warning, printable(text)); };
+/// `wording` is the table of the front end.
+template <class = Lazy>
+[[nodiscard]] Settings settings_from(const Settings::Entries& entries, const Wording& wording,
+                                     const Settings::MakeTls& make_tls, const Settings::Log& log) try {
+    const settings::Sources sources = settings::sources_of(entries.list());
     Settings found{settings::nodes_from(sources), {}};
-    Options& options = found.options;
-    options.observer = std::make_shared<SummingLog>(log);
-    if (const std::string why = sources.ignored_variable(); !why.empty()) warn(why);
-    if (settings::Setting owner = sources["owner"]; owner.is_set()) options.owner = std::move(owner.text);
-    auto hints = settings::add_settings<Locks>(options, sources, found.nodes, make_tls);
-    if (!hints.of_nodes.empty() || !hints.of_sentinels.empty())
-        options.observer = combine_observers(
-            {options.observer, std::make_shared<settings::LoginHint>(std::move(hints), warn)});
-    try {
-        validated(found.nodes.list(), options);
-    } catch (const std::invalid_argument& error) {
-        throw settings::naming_variables(error, sources);
-    }
+    found.options.observer = std::make_shared<SummingLog>(log);
+    if (const std::string why = sources.ignored_variable(); !why.empty()) log(Level::warning, printable(why));
+    settings::add_settings(found.options, sources, found.nodes, wording, make_tls);
     return found;
+} catch (const std::invalid_argument& error) {
+    throw std::invalid_argument{"redlock: " + printable(words_for(error))};
+} catch (const std::runtime_error& error) {
+    throw std::runtime_error{"redlock: " + printable(words_for(error))};
 }
 
 }  // namespace detail
 
-template <class>
-Settings Settings::from(const Entries& entries, const MakeTls& make_tls, const Log& log) try {
-    return detail::settings_from<BasicRedlock<hiredis::Transport, LeaseClock>>(
-        detail::settings::sources_of(entries.list()), make_tls ? make_tls : detail::refuse_tls,
-        log ? log : detail::StandardError{});
-} catch (const std::invalid_argument& error) {
-    throw std::invalid_argument{"redlock: " + detail::printable(detail::words_for(error))};
-} catch (const std::runtime_error& error) {
-    throw std::runtime_error{"redlock: " + detail::printable(detail::words_for(error))};
+template <class L>
+Settings Settings::from(const Entries& entries, const MakeTls& make_tls, const Log& log) {
+    return detail::settings_from<L>(entries, {.tls = "pass redlock::openssl_tls to Settings"},
+                                    make_tls ? make_tls : detail::refuse_tls,
+                                    log ? log : detail::StandardError{});
 }
 
 template <class L>

@@ -7,6 +7,7 @@
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
+#include <cstdio>
 #include <initializer_list>
 #include <span>
 #include <string>
@@ -57,12 +58,20 @@ class Part {
     return whole;
 }
 
-/// Parses an unsigned decimal number. Returns false if `digits` has other characters or the value overflows.
-[[nodiscard]] inline bool read_number(std::string_view digits, std::uint64_t& number) noexcept {
+/// Parses an unsigned number. Returns false if `digits` has other characters or the value overflows.
+[[nodiscard]] inline bool read_number(std::string_view digits, std::uint64_t& number,
+                                      int base = 10) noexcept {
     number = 0;
     const char* const end = digits.data() + digits.size();
-    const auto [stop, error] = std::from_chars(digits.data(), end, number);
+    const auto [stop, error] = std::from_chars(digits.data(), end, number, base);
     return error == std::errc{} && stop == end;
+}
+
+/// Returns at least `digits` hexadecimal digits.
+[[nodiscard]] inline std::string hex_of(unsigned number, int digits, bool is_upper_case = false) {
+    char text[16]{};
+    static_cast<void>(std::snprintf(text, sizeof text, is_upper_case ? "%0*X" : "%0*x", digits, number));
+    return text;
 }
 
 /// Quotes a name for a message, truncating a long one.
@@ -146,10 +155,7 @@ struct Character {
             plain.append(bytes);
             continue;
         }
-        for (const char c : bytes) {
-            const auto byte = static_cast<unsigned char>(c);
-            plain.append("\\x").append({"0123456789abcdef"[byte >> 4U], "0123456789abcdef"[byte & 0xFU]});
-        }
+        for (const char c : bytes) plain += "\\x" + hex_of(static_cast<unsigned char>(c), 2);
     }
     return plain;
 }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>
@@ -106,14 +107,8 @@ class EchoFinder {
             if (named[i] == c && named[i + 1] == text[1]) return 2;
         }
         if (text.size() < 4 || (text[1] != 'x' && text[1] != 'X')) return 0;
-        const auto byte = static_cast<unsigned char>(c);
-        return digit_of(text[2]) == byte >> 4U && digit_of(text[3]) == (byte & 0xFU) ? 4 : 0;
-    }
-
-    [[nodiscard]] static unsigned digit_of(char c) noexcept {
-        constexpr std::string_view digits = "0123456789abcdef0123456789ABCDEF";
-        const std::size_t at = digits.find(c);
-        return at == std::string_view::npos ? 16U : static_cast<unsigned>(at % 16);
+        std::uint64_t byte = 0;
+        return read_number(text.substr(2, 2), byte, 16) && byte == static_cast<unsigned char>(c) ? 4 : 0;
     }
 
     std::string_view text_;

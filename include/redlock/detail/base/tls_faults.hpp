@@ -8,6 +8,7 @@
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail::tls_fault {
 
+inline constexpr std::string_view own_file = "TLS: cannot load a file: ";
 inline constexpr std::string_view plain_server = "a plain server?";
 inline constexpr std::string_view plain_client = "it wants TLS: rediss://";
 /// A plain connection was closed.

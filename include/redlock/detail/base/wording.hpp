@@ -1,70 +1,72 @@
 // SPDX-License-Identifier: Apache-2.0
-// Rewrites a message so that it names what its reader sets, such as a variable, in place of an option.
+// What a message calls each setting. Settings, the C library and the command each have a table of their own.
 #pragma once
 
-#include <algorithm>
-#include <cstddef>
 #include <string>
 #include <string_view>
-#include <utility>
-#include <vector>
 
+#include "redlock/detail/base/format.hpp"
 #include "redlock/version.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
-/// Replaces phrases. Leaves URIs and text in single quotes unchanged, so put names and paths in quotes.
-class Wording {
-   public:
-    struct Phrase {
-        std::string_view ours;  ///< a literal
-        std::string theirs;
+/// The defaults are the names in C++. A name is empty if the reader cannot change that setting.
+struct Wording {
+    /// Where a user and a password go.
+    struct Login {
+        std::string_view user;
+        std::string_view password = user;
+        std::string_view hint{};  ///< the likely cause if the login is refused
+
+        [[nodiscard]] std::string both() const {
+            return user == password ? std::string{user} : joined({user, " and ", password});
+        }
     };
-    using Phrases = std::vector<Phrase>;
 
-    /// The first phrase that matches wins.
-    explicit Wording(Phrases phrases) noexcept : phrases_{std::move(phrases)} {}
+    Login of_nodes{"the URI or Options::credentials"};
+    Login of_sentinels{"the URI (sentinel_user, sentinel_password) or Options::sentinel_credentials"};
+    std::string_view credentials = "Options::credentials";  ///< what each login reads anew
 
-    [[nodiscard]] std::string of(std::string_view text) const {
-        std::string whole;
-        while (!text.empty()) {
-            const Phrase* const phrase = phrase_at(text);
-            const std::size_t length = phrase != nullptr ? phrase->ours.size() : length_to_keep(text);
-            whole.append(phrase != nullptr ? std::string_view{phrase->theirs} : text.substr(0, length));
-            text.remove_prefix(length);
-        }
-        return whole;
-    }
+    std::string_view address = "the URI";
+    std::string_view database = "the URI";
+    std::string_view uri = "the URI";  ///< where one with sentinels or a cluster goes
+    std::string_view tls_on = "rediss:// in the URI (or rediss+sentinel://, rediss+cluster://)";
+    std::string_view tls_off = "redis:// in the URI (or redis+sentinel://, redis+cluster://)";
+    std::string_view tls = "Options::tls";  ///< what TLS needs besides `tls_on`
+    std::string_view ca = "TlsOptions::ca_file";
+    std::string_view cert = "TlsOptions::cert_file";
+    std::string_view key = "TlsOptions::key_file";
+    std::string_view server_name = "TlsOptions::server_name";
 
-   private:
-    [[nodiscard]] static bool is_in_word(std::string_view text, std::size_t at) noexcept {
-        const char c = at < text.size() ? text[at] : ' ';
-        return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || c == '_';
-    }
+    std::string_view quarantine = "Options::restart_quarantine";
+    std::string_view no_quarantine = "REDLOCK_QUARANTINE=0 (or Options::restart_quarantine = 0)";
+    std::string_view fencing = "Options::fencing";
+    std::string_view fence_ttl = "Options::fence_ttl";
+    std::string_view fence_suffix = "Options::fence_suffix";
+    std::string_view queue_suffix = "Options::queue_suffix";
+    std::string_view meta_prefix = "Options::meta_prefix";
+    std::string_view owner = "Options::owner";
+    std::string_view node_timeout = "Options::node_timeout";
+    std::string_view quorum_timeout = "Options::quorum_timeout";
+    std::string_view connect_timeout = "Options::connect_timeout";
+    std::string_view backlog = "Options::backlog";
 
-    [[nodiscard]] const Phrase* phrase_at(std::string_view text) const noexcept {
-        for (const Phrase& phrase : phrases_) {
-            if (text.starts_with(phrase.ours) && !is_in_word(text, phrase.ours.size())) return &phrase;
-        }
-        return nullptr;
-    }
-
-    /// Returns the length of the name in single quotes at the front, or else of the first word or separator.
-    [[nodiscard]] static std::size_t length_to_keep(std::string_view text) noexcept {
-        if (text.starts_with('\'')) {
-            for (std::size_t at = 1; at < text.size() && text[at] != '\n'; ++at) {
-                if (text[at] == '\'' && !is_in_word(text, at + 1)) return at + 1;
-            }
-        }
-        return std::clamp<std::size_t>(text.find_first_of(" \n\"("), 1, text.size());
-    }
-
-    Phrases phrases_;
+    std::string_view wait = "LockOptions::wait";
+    std::string_view wait_unreachable = "LockOptions::wait or wait_unreachable";
+    std::string_view endless = "redlock::forever";
+    std::string_view check = "check(name), with the name of a resource";
 };
 
-/// Does nothing without a wording.
-inline void reword(const Wording* wording, std::string& text) {
-    if (wording != nullptr && !text.empty()) text = wording->of(text);
+inline constexpr Wording cxx_wording{};
+
+/// Takes Options or TlsOptions.
+[[nodiscard]] const Wording& wording_of(const auto& options) noexcept {
+    return options.wording ? *options.wording : cxx_wording;
+}
+
+/// Returns the end of a remedy, or nothing if the reader has no such setting.
+[[nodiscard]] inline std::string or_raise(std::string_view name) {
+    return name.empty() ? "" : joined({", or raise ", name});
 }
 
 }}}  // namespace redlock::detail

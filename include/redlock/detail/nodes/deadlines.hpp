@@ -134,15 +134,16 @@ class Deadlines {
         return silence >= longest && waited < longest;
     }
 
-    [[nodiscard]] static std::string_view remedy_for(LimitedBy cause) noexcept {
+    [[nodiscard]] std::string remedy_for(LimitedBy cause) const {
+        const std::string longer = or_raise(context_.names().quorum_timeout);
         switch (cause) {
             case LimitedBy::call:
             case LimitedBy::outage: break;
-            case LimitedBy::wait: return ", or raise LockOptions::wait or wait_unreachable";
-            case LimitedBy::quorum_timeout: return ", or raise Options::quorum_timeout";
+            case LimitedBy::wait: return or_raise(context_.names().wait_unreachable);
+            case LimitedBy::quorum_timeout: return longer;
             case LimitedBy::ttl: return ", or raise the ttl, of which a round gets a tenth";
             case LimitedBy::quorum_timeout_and_ttl:
-                return ", or raise Options::quorum_timeout, and the ttl to ten times that";
+                return longer.empty() ? "" : longer + ", and the ttl to ten times that";
         }
         return "";
     }

@@ -22,7 +22,6 @@
 #include "redlock/detail/base/ignore_exceptions.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/threads.hpp"
-#include "redlock/detail/base/wording.hpp"
 #include "redlock/detail/protocol/lock_spec.hpp"
 #include "redlock/events.hpp"
 
@@ -46,8 +45,7 @@ class EventQueue final : public Counted {
    public:
     using Instant = std::chrono::steady_clock::time_point;
 
-    explicit EventQueue(std::shared_ptr<Observer> observer, std::shared_ptr<const Wording> wording = nullptr)
-        : observer_{std::move(observer)}, wording_{std::move(wording)} {}
+    explicit EventQueue(std::shared_ptr<Observer> observer) : observer_{std::move(observer)} {}
 
     // ---- the state that events report --------------------------------------------------------------
 
@@ -102,8 +100,6 @@ class EventQueue final : public Counted {
         try {
             auto* const typed = new Typed<E>{function, fill, std::move(spec)};
             Delivery delivery{typed};
-            if constexpr (requires(E event) { event.detail; }) reword(wording_.get(), typed->value.detail);
-            if constexpr (requires(E event) { event.remedy; }) reword(wording_.get(), typed->value.remedy);
             escape_texts(typed->value);
             enqueue(std::move(delivery));
         } catch (const std::exception&) {
@@ -274,7 +270,6 @@ class EventQueue final : public Counted {
     }
 
     const std::shared_ptr<Observer> observer_;
-    const std::shared_ptr<const Wording> wording_;
     const bool wants_status_ = observer_->wants_status();
     ForkMark fork_mark_;
     std::atomic<std::size_t> held_{0};

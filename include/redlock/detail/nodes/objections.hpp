@@ -38,19 +38,20 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
     return joined({cause_of(quarantine), "; its quarantine lasts ", in_seconds(quarantine.left), " more"});
 }
 
-[[nodiscard]] inline std::string remedy_for(const Quarantine& quarantine) {
+[[nodiscard]] inline std::string remedy_for(const Quarantine& quarantine, const Wording& names) {
     using Reason = Quarantine::Reason;
     if (quarantine.reason == Reason::evicted)
         return "wait; each eviction begins the quarantine again, so raise maxmemory, or lock on another "
                "server";
-    if (quarantine.is_pause()) return "wait; if the server is only for tests, set REDLOCK_QUARANTINE=0";
+    if (quarantine.is_pause())
+        return joined({"wait; if the server is only for tests, set ", names.no_quarantine});
     if (quarantine.reason == Reason::unidentified) return "wait";
     if (quarantine.is_passing()) return "remove the cause of that error";
     if (has_code(quarantine.error, "FOREIGN") || has_code(quarantine.error, "WRONGTYPE"))
-        return "another Options::meta_prefix, in all clients";
+        return joined({"change ", names.meta_prefix, " in all clients"});
     if (!is_missing_right(quarantine.error)) {
-        return "another service (docs/operate/managed.md); with restart_quarantine = 0 it would vote, and "
-               "might grant a forgotten lock to a second client";
+        return joined({"another service (docs/operate/managed.md); if you set ", names.no_quarantine,
+                       ", it votes, and may grant a forgotten lock to a second client"});
     }
     if (quarantine.reason == Reason::no_info) return "ACL SETUSER <user> +info";
     return joined({"ACL SETUSER <user> +info +eval +time +get +set ~", quarantine.key});

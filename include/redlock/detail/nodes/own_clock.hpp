@@ -29,17 +29,20 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 struct WrongClock {
     std::chrono::microseconds offset{0};  ///< the quorum's clock minus ours
     std::chrono::milliseconds fence_ttl{0};
+    std::string_view name = cxx_wording.fence_ttl;
 
     [[nodiscard]] std::string text() const {
         const std::string size = signed_time(offset).substr(1);  // in_seconds() overflows at 292 years
         return joined({"the wall clock of this machine is ", size,
-                       offset.count() > 0 ? " behind" : " ahead of",
-                       " that of Redis, more than half of Options::fence_ttl (", in_seconds(fence_ttl), ")"});
+                       offset.count() > 0 ? " behind" : " ahead of", " that of Redis, more than half of ",
+                       name, " (", in_seconds(fence_ttl), ")"});
     }
     static constexpr std::string_view consequence =
         "this client takes no new fenced lock, because its fencing tokens could go backwards";
-    static constexpr std::string_view remedy =
-        "synchronise the clocks of this machine and Redis (NTP), or raise Options::fence_ttl in all clients";
+    [[nodiscard]] std::string remedy() const {
+        return joined(
+            {"synchronise the clocks of this machine and Redis (NTP), or raise ", name, " in all clients"});
+    }
 };
 
 /// Compares our wall clock with the times that the nodes have reported, and sends nothing. Driver only.
@@ -76,8 +79,10 @@ class OwnClock {
         const std::size_t quorum = quorum_of(offsets.size());
         const std::chrono::microseconds at_least = offsets[offsets.size() - quorum];
         const std::chrono::microseconds at_most = offsets[quorum - 1];
-        if (is_too_much(at_least)) return WrongClock{at_least, context_.options().fence_ttl};
-        if (is_too_much(-at_most)) return WrongClock{at_most, context_.options().fence_ttl};
+        if (is_too_much(at_least))
+            return WrongClock{at_least, context_.options().fence_ttl, context_.names().fence_ttl};
+        if (is_too_much(-at_most))
+            return WrongClock{at_most, context_.options().fence_ttl, context_.names().fence_ttl};
         return std::nullopt;
     }
 
@@ -93,7 +98,7 @@ class OwnClock {
         skew_ = skew_of(context_.clock().wall_us(), now);
         const std::optional<WrongClock> wrong = fault();
         if (!wrong) return reason_.clear();
-        reason_ = joined({wrong->text(), ": ", WrongClock::consequence, "; ", WrongClock::remedy});
+        reason_ = joined({wrong->text(), ": ", WrongClock::consequence, "; ", wrong->remedy()});
         if (!may_warn || !context_.events()) return;
         if (reported_at_ && now - *reported_at_ < std::chrono::hours{1}) return;
         reported_at_ = now;

@@ -40,8 +40,7 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail::settings {
 
 /// Reads "500ms", "90sec", "1m30s" or "1d". A number alone means seconds, as with flock(1).
 [[nodiscard]] inline std::optional<double> seconds_in(std::string_view time) {
-    std::string text{trimmed(time)};
-    to_lower(text);
+    std::string text = lower_case(trimmed(time));
     for (std::size_t at = text.size(); at-- > 1;) {  // 1_000 and 1'000
         const bool precedes_digit = std::isdigit(static_cast<unsigned char>(text[at + 1])) != 0;
         if ((text[at] == '_' || text[at] == '\'') && precedes_digit) text.erase(at, 1);
@@ -70,9 +69,7 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail::settings {
 
 /// Returns the end of the message for a text that seconds_in() refuses.
 [[nodiscard]] inline std::string why_no_time(std::string_view time) {
-    std::string text{trimmed(time)};
-    to_lower(text);
-    return joined({seconds_per(text) ? " has a unit, but no number" : " is not a time",
+    return joined({seconds_per(lower_case(trimmed(time))) ? " has a unit, but no number" : " is not a time",
                    "; write it like 500ms, 1.5s, 1m30s, 2h or 1d"});
 }
 

@@ -18,7 +18,6 @@
 #include "redlock/detail/platform/ip_address.hpp"
 #include "redlock/detail/platform/socket_path.hpp"
 #include "redlock/detail/settings/input.hpp"
-#include "redlock/detail/settings/node_list.hpp"
 #include "redlock/detail/settings/sources.hpp"
 #include "redlock/endpoint.hpp"
 
@@ -103,10 +102,7 @@ template <class Entries>
         throw std::invalid_argument{joined({path.source, " is not the path of a socket, which has at most ",
                                             longest_socket_path, " bytes"})};
     std::string uri = "unix:///";
-    for (const char c : std::string_view{path.text}.substr(1)) {
-        const auto byte = static_cast<unsigned char>(c);
-        uri.append({'%', "0123456789ABCDEF"[byte >> 4U], "0123456789ABCDEF"[byte & 0xFU]});
-    }
+    for (const char c : path.text.substr(1)) uri += "%" + hex_of(static_cast<unsigned char>(c), 2);
     return joined({uri, "?db=", db});
 }
 

@@ -31,6 +31,7 @@
 
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/system_errors.hpp"
+#include "redlock/detail/base/wording.hpp"
 #include "redlock/detail/tls/openssl.hpp"
 #include "redlock/detail/tls/shown_path.hpp"
 #include "redlock/tls/options.hpp"
@@ -172,15 +173,15 @@ class OpensslContextLoader {
             return;
         }
         if (!options_.ca_file.empty()) {
-            check_readable("ca_file", options_.ca_file);
+            check_readable(names_.ca, options_.ca_file);
             if (SSL_CTX_load_verify_file(context_.get(), options_.ca_file.c_str()) != 1) {
-                fail("ca_file", options_.ca_file, "which contains no PEM certificates");
+                fail(names_.ca, options_.ca_file, "which contains no PEM certificates");
             }
         }
         if (options_.ca_directory.empty()) return;
         check_directory();
         if (SSL_CTX_load_verify_dir(context_.get(), options_.ca_directory.c_str()) != 1) {
-            fail("ca_directory", options_.ca_directory, "which cannot be used");
+            fail(ca_directory, options_.ca_directory, "which cannot be used");
         }
     }
 
@@ -188,20 +189,20 @@ class OpensslContextLoader {
         const std::string& certificate = options_.cert_file;
         const std::string& key = options_.key_file;
         if (certificate.empty() && key.empty()) return;
-        if (key.empty()) fail("cert_file", certificate, "but TlsOptions::key_file is not set");
-        if (certificate.empty()) fail("key_file", key, "but TlsOptions::cert_file is not set");
-        check_readable("cert_file", certificate);
-        check_readable("key_file", key);
+        if (key.empty()) fail(names_.cert, certificate, joined({"but ", names_.key, " is not set"}));
+        if (certificate.empty()) fail(names_.key, key, joined({"but ", names_.cert, " is not set"}));
+        check_readable(names_.cert, certificate);
+        check_readable(names_.key, key);
         if (SSL_CTX_use_certificate_chain_file(context_.get(), certificate.c_str()) != 1) {
-            fail("cert_file", certificate, "which contains no usable PEM certificate");
+            fail(names_.cert, certificate, "which contains no usable PEM certificate");
         }
         const bool is_taken = SSL_CTX_use_PrivateKey_file(context_.get(), key.c_str(), SSL_FILETYPE_PEM) == 1;
         // OpenSSL accepts a key of a different type than the certificate's, and then never uses it.
         if (is_taken && SSL_CTX_check_private_key(context_.get()) == 1) return;
         if (is_taken || ERR_GET_LIB(OpensslErrors::last()) == ERR_LIB_X509) {
-            fail("key_file", key, "which is not the key of the certificate in TlsOptions::cert_file");
+            fail(names_.key, key, joined({"which is not the key of the certificate in ", names_.cert}));
         }
-        fail("key_file", key,
+        fail(names_.key, key,
              is_encrypted_ ? "which is encrypted; it must not be" : "which contains no PEM private key");
     }
 
@@ -225,9 +226,9 @@ class OpensslContextLoader {
 
     /// OpenSSL finds certificates only by their hashed names. Without any, it would silently trust no CA.
     void check_directory() const {
-        check_path("ca_directory", options_.ca_directory);
+        check_path(ca_directory, options_.ca_directory);
         if (options_.ca_directory.contains(':')) {
-            fail("ca_directory", options_.ca_directory,
+            fail(ca_directory, options_.ca_directory,
                  "which contains a ':'; OpenSSL would read it as two directories");
         }
         bool has_certificate = false;
@@ -238,13 +239,13 @@ class OpensslContextLoader {
             std::error_code not_there;
             if (!is_hashed_name(name) || !entry->exists(not_there)) continue;
             if (!entry->is_regular_file(not_there)) {
-                fail("ca_directory", options_.ca_directory,
+                fail(ca_directory, options_.ca_directory,
                      joined({"where ", in_quotes(name), " is not a regular file"}));
             }
             has_certificate = true;
         }
         if (!error && has_certificate) return;
-        fail("ca_directory", options_.ca_directory,
+        fail(ca_directory, options_.ca_directory,
              error ? joined({"which cannot be read: ", words_for_error(error.value())})
                    : "which has no certificate with a name from `openssl rehash`");
     }
@@ -252,10 +253,13 @@ class OpensslContextLoader {
     [[noreturn]] static void fail(std::string_view field, const std::string& path, std::string_view why) {
         if (OpensslErrors::is_out_of_memory()) throw std::bad_alloc{};
         throw std::invalid_argument{
-            printable(joined({"redlock: TlsOptions::", field, " is ", shown_path(path), ", ", why}))};
+            printable(joined({"redlock: ", field, " is ", shown_path(path), ", ", why}))};
     }
 
+    static constexpr std::string_view ca_directory = "TlsOptions::ca_directory";
+
     const TlsOptions& options_;
+    const Wording& names_ = wording_of(options_);
     OpensslPtr<SSL_CTX> context_;
     bool is_encrypted_ = false;  ///< OpenSSL asked for the key's password
 };

@@ -242,7 +242,7 @@ class OpensslSession final : public TlsSession {
             case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
             case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
             case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
-                return joined({tls_fault::unknown_ca, "; see TlsOptions::ca_file (", description, ")"});
+                return joined({tls_fault::unknown_ca, " (", description, ")"});
             default: return joined({"TLS: its certificate is not accepted (", description, ")"});
         }
     }
@@ -253,7 +253,7 @@ class OpensslSession final : public TlsSession {
         const std::string_view description =
             alert == SSL_AD_CERTIFICATE_REQUIRED ? "certificate required" : SSL_alert_desc_string_long(alert);
         if (lacks_certificate_) {
-            return joined({tls_fault::wants_certificate, "; see TlsOptions::cert_file (", description, ")"});
+            return joined({tls_fault::wants_certificate, " (", description, ")"});
         }
         constexpr std::array about_ours{SSL_AD_BAD_CERTIFICATE,     SSL_AD_UNSUPPORTED_CERTIFICATE,
                                         SSL_AD_CERTIFICATE_REVOKED, SSL_AD_CERTIFICATE_EXPIRED,

@@ -51,7 +51,7 @@ class OpensslTls final : public Tls {
         if (context)
             return std::make_unique<OpensslSession>(std::move(context), joined({host, " ", port}),
                                                     PeerName{name});
-        error = file_error;
+        error = joined({tls_fault::own_file, file_error});
         return nullptr;
     } catch (const std::bad_alloc&) {
         error = "out of memory";
@@ -86,7 +86,7 @@ class OpensslTls final : public Tls {
         const std::string& name = options_.server_name;
         if (name.empty() || is_ip_address(name) || is_dns_name(name)) return;
         throw std::invalid_argument{
-            printable(joined({"redlock: TlsOptions::server_name is ", shown_path(name),
+            printable(joined({"redlock: ", wording_of(options_).server_name, " is ", shown_path(name),
                               ", but must be a DNS name or an IP address"}))};
     }
 
@@ -134,9 +134,7 @@ class OpensslTls final : public Tls {
         } catch (const std::bad_alloc&) {
             throw;
         } catch (const std::exception& failure) {
-            constexpr std::string_view prefix = "redlock: ";
-            error = failure.what();
-            if (error.starts_with(prefix)) error.erase(0, prefix.size());
+            error = words_for(failure);
             return context;
         }
         const std::lock_guard lock{state.mutex};

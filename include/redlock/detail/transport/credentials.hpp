@@ -2,10 +2,12 @@
 // The user and password for a node: from its URI, or from Options::credentials.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <cstddef>
 #include <exception>
+#include <functional>
 #include <new>
 #include <string>
 #include <string_view>
@@ -17,12 +19,25 @@
 #include "redlock/detail/base/scrub.hpp"
 #include "redlock/detail/base/system_errors.hpp"
 #include "redlock/detail/base/threads.hpp"
+#include "redlock/detail/protocol/errors.hpp"
 #include "redlock/detail/transport/awaited.hpp"
 #include "redlock/detail/transport/system.hpp"
 #include "redlock/endpoint.hpp"
 #include "redlock/options.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
+
+/// What Settings puts into Options::credentials. Unlike a user's function, it works without a thread.
+struct OwnCredentials {
+    Credentials first;
+    /// Null if they are constant. It returns no password if it has failed.
+    std::function<Credentials()> read_file{};
+
+    Credentials operator()(const Endpoint& /*node*/) const {
+        Credentials current = read_file ? read_file() : Credentials{};
+        return current.password.empty() ? first : current;
+    }
+};
 
 /// The result of one call of Options::credentials.
 struct CredentialsAnswer {
@@ -64,7 +79,7 @@ struct CredentialsAnswer {
 using CredentialsCall = Awaited<CredentialsAnswer>;
 
 /// Calls `credentials` on a detached thread that owns everything it touches, because the call may be slow or
-/// hang. If no thread can be started, the returned call has already failed.
+/// hang. If no thread can be started, a user's function fails, and we read a password file on this thread.
 [[nodiscard]] inline Ref<CredentialsCall> start_credentials_call(const CredentialsFunction& credentials,
                                                                  const Endpoint& endpoint) {
     auto call = make_ref<CredentialsCall>();
@@ -72,12 +87,13 @@ using CredentialsCall = Awaited<CredentialsAnswer>;
         answer.at = std::chrono::steady_clock::now();
         ended.end(std::move(answer));
     };
+    const auto work = [call, credentials, endpoint, end] {
+        end(*call, call_credentials(credentials, endpoint));
+    };
     try {
-        detach_thread(start_thread(
-            [call, credentials, endpoint, end] { end(*call, call_credentials(credentials, endpoint)); },
-            "a thread for the call"));
+        detach_thread(start_thread(work, "a thread for the call"));
     } catch (const std::exception& error) {
-        end(*call, {{}, std::string{words_for(error)}, {}});
+        credentials.target<OwnCredentials>() ? work() : end(*call, {{}, std::string{words_for(error)}, {}});
     }
     return call;
 }
@@ -85,7 +101,8 @@ using CredentialsCall = Awaited<CredentialsAnswer>;
 /// A node's current credentials, and the previous ones, which a server may still echo in its errors.
 class KnownCredentials {
    public:
-    explicit KnownCredentials(Credentials first) : current_{std::move(first)} {}
+    /// See Wording::Login for `hint`.
+    KnownCredentials(Credentials first, std::string_view hint) : current_{std::move(first)}, hint_{hint} {}
 
     [[nodiscard]] const Credentials& current() const noexcept { return current_; }
     void replace(Credentials next) { before_ = std::exchange(current_, std::move(next)); }
@@ -98,9 +115,24 @@ class KnownCredentials {
         return detail::scrubbed(text, secrets());
     }
 
+    /// Like scrubbed(), with the likely cause if the server has refused the password.
+    [[nodiscard]] std::string explained(std::string_view error) const {
+        const auto wraps = [&password = current_.password](std::string_view end) {
+            return password.starts_with(end) || password.ends_with(end);
+        };
+        constexpr std::array ends{"\"", "'", "“", "‘", " ", "\t", "\r", "\n", "\u00A0", "\u200B", "\uFEFF"};
+        const std::string_view hint =
+            hint_.empty() && std::ranges::any_of(ends, wraps)
+                ? "the password has quotes or spaces around it, which count as part of it"
+                : hint_;
+        if (hint.empty() || !is_wrong_password(error)) return scrubbed(error);
+        return joined({scrubbed(error), " (", hint, ")"});
+    }
+
    private:
     Credentials current_;
     Credentials before_;
+    std::string_view hint_;
 };
 
 }}}  // namespace redlock::detail

@@ -13,6 +13,7 @@
 
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/wording.hpp"
 #include "redlock/detail/transport/credentials.hpp"
 #include "redlock/detail/transport/discovery/discovery.hpp"
 #include "redlock/detail/transport/login.hpp"
@@ -41,7 +42,7 @@ struct NodeMemory final : Counted {
 /// Credentials, and the option that supplies new ones.
 template <class System>
 struct CredentialsSource : KnownCredentials {
-    const CredentialsFunction* function = nullptr;  ///< null if the credentials are those of the URI
+    const CredentialsFunction* function = nullptr;  ///< null if the credentials are constant
     System::CredentialsPtr& call;                   ///< in the NodeMemory
 };
 
@@ -61,9 +62,10 @@ struct Route {
           memory{std::move(shared)},
           addresses{machine, host_port_of(endpoint), wake_up},
           credentials{source_of({endpoint.user(), endpoint.password()}, options.credentials,
-                                memory->credentials_call)},
+                                wording_of(options).of_nodes, memory->credentials_call)},
           sentinel_credentials_{source_of({endpoint.sentinel_user(), endpoint.sentinel_password()},
-                                          options.sentinel_credentials, memory->sentinel_credentials_call)} {
+                                          options.sentinel_credentials, wording_of(options).of_sentinels,
+                                          memory->sentinel_credentials_call)} {
         if (endpoint.seeds().empty()) return;
         discovery =
             std::make_unique<Discovery<System>>(machine, endpoint, seed_credentials(), options, wake_up);
@@ -143,9 +145,11 @@ struct Route {
 
    private:
     [[nodiscard]] static Source source_of(Credentials in_uri, const CredentialsFunction& function,
-                                          System::CredentialsPtr& call) {
-        const bool uses_function = function && in_uri.password.empty();
-        return {KnownCredentials{std::move(in_uri)}, uses_function ? &function : nullptr, call};
+                                          const Wording::Login& names, System::CredentialsPtr& call) {
+        if (!function || !in_uri.password.empty()) return {{std::move(in_uri), names.hint}, nullptr, call};
+        const auto* const own = function.target<OwnCredentials>();
+        if (own != nullptr && !own->read_file) return {{own->first, names.hint}, nullptr, call};
+        return {{{}, names.hint}, &function, call};
     }
 
     [[nodiscard]] static HostPort host_port_of(const Endpoint& node) {

@@ -25,9 +25,10 @@ inline void check_hiredis_version() {
     redisReaderFree(reader);
     const int linked_major = limit == 0 ? 0 : 1;
     if (linked_major == HIREDIS_MAJOR) return;
-    throw std::logic_error{"redlock: compiled with the headers of hiredis " + std::to_string(HIREDIS_MAJOR) +
-                           ".x but linked with hiredis " + std::to_string(linked_major) +
-                           ".x; point the include path and the library path at the same hiredis"};
+    throw std::logic_error{
+        "redlock: compiled with the headers of hiredis " + std::to_string(HIREDIS_MAJOR) +
+        ".x but linked with hiredis " + std::to_string(linked_major) +
+        ".x; build redlock, or its C library, with the hiredis that you link (docs/reference/builds.md)"};
 #endif
 }
 

@@ -41,12 +41,11 @@ inline constexpr std::string_view will_ending = ".will";
     constexpr std::size_t longest = 200;
     std::string name;
     for (const char c : shard) {
-        const auto byte = static_cast<unsigned char>(c);
         const bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
         if (is_letter || (c >= '0' && c <= '9') || c == '-' || c == '_') {
             name.push_back(c);
         } else {
-            name.append({'%', "0123456789ABCDEF"[byte >> 4U], "0123456789ABCDEF"[byte & 0xFU]});
+            name += "%" + hex_of(static_cast<unsigned char>(c), 2, /*is_upper_case=*/true);
         }
     }
     return name.size() <= longest ? name : joined({name.substr(0, longest), "~", hash_of(shard)});

@@ -112,7 +112,7 @@ class SeedQuestion {
     }
     /// An error may echo our arguments (R31).
     [[nodiscard]] Outcome fail_with(const redisReply& error) {
-        return fail(login_.scrubbed(hiredis::text_of(error)));
+        return fail(login_.explained(hiredis::text_of(error)));
     }
 
     [[nodiscard]] bool take_server(std::string_view host, std::string_view digits) {

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads a list of nodes, in the forms in which people write one.
+// Parses a list of nodes, in the forms in which people write one, in linear time. Included by
+// api/endpoint.hpp, after Endpoint is declared.
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <optional>
 #include <stdexcept>
@@ -14,25 +16,18 @@
 #include "redlock/detail/base/system_errors.hpp"
 #include "redlock/detail/base/uri.hpp"
 #include "redlock/detail/settings/input.hpp"
-#include "redlock/endpoint.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail::settings {
 
 inline constexpr std::size_t nodes_max = 1000;
-inline constexpr std::string_view decimal_digits = "0123456789";
-
-[[nodiscard]] inline std::string lower_case(std::string_view text) {
-    std::string lower{text};
-    to_lower(lower);
-    return lower;
-}
+inline constexpr std::size_t hosts_max = 5000;  ///< with the seeds, because each is compared with each
 
 [[nodiscard]] inline std::string_view first_word(std::string_view text) {
     return text.substr(0, text.find_first_of(" \t\n"));
 }
 
 [[nodiscard]] inline bool is_number(std::string_view text) {
-    return !text.empty() && text.find_first_not_of(decimal_digits) == npos;
+    return !text.empty() && text.find_first_not_of("0123456789") == npos;
 }
 
 /// Accepts host:port, localhost and IPv4 addresses. Any other lone word could be a heading.
@@ -82,33 +77,44 @@ inline constexpr std::string_view decimal_digits = "0123456789";
     return true;
 }
 
-/// Returns the unquoted URI at the front. A password may contain semicolons, quotes and brackets.
+/// Returns where the unquoted node at the front ends. A password may contain semicolons.
+[[nodiscard]] inline std::size_t end_of_node(std::string_view text) {
+    const std::size_t end = text.find_first_of(",; \t\n");
+    const std::size_t slashes = text.substr(0, end).find("://");
+    if (slashes == npos) return end;
+    const std::string_view own = text.substr(0, text.find("://", slashes + 3));
+    std::size_t name = has_seeds(own) ? own.find_first_of("/#", slashes + 3) : npos;
+    while (name != npos && own[name] == '#') name = own.find_first_of("/#", own.find('\n', name));
+    const std::size_t gap = own.find_first_of(", \t\n", name == npos ? slashes : name);
+    if (gap != npos || own.size() == text.size()) return gap;
+    return own.contains(';') ? own.rfind(';') : text.find_first_of(", \t\n", own.size());
+}
+
+/// Returns the unquoted node at the front, without the punctuation behind it.
 [[nodiscard]] inline std::string_view first_uri(std::string_view text, bool is_in_brackets) {
-    std::string_view uri = text.substr(0, text.find_first_of(", \t\n"));
-    const std::size_t slashes = uri.find("://");
-    const bool is_cluster = is_cluster_uri(uri);
-    if (has_seeds(uri)) {
-        std::size_t name = text.find_first_of("/#", slashes + 3);
-        while (name != npos && text[name] == '#') name = text.find_first_of("/#", text.find('\n', name));
-        if (name != npos && text[name - 1] != ':') uri = text.substr(0, text.find_first_of(", \t\n", name));
-    }
-    if (slashes == npos) {
-        if (!uri.contains('@')) uri = uri.substr(0, uri.find(';'));
-    } else if (const std::size_t next = uri.find("://", slashes + 3); next != npos) {
-        uri = uri.substr(0, uri.rfind(';', next));
-    }
-    uri = trimmed(uri);
-    const auto closes_list = [&] {  // a tag may have braces of its own
-        return is_in_brackets && uri.ends_with('}') &&
-               (!is_cluster || std::ranges::count(uri, '}') > std::ranges::count(uri, '{'));
-    };
-    while (uri.ends_with(';') || closes_list()) uri.remove_suffix(1);
+    std::string_view uri = trimmed(text.substr(0, end_of_node(text)));
+    const std::string_view after = text.substr(uri.size());
+    if (uri.contains("sentinel_password=") && !is_in_brackets && (after.empty() || after.starts_with(',')))
+        return uri;  // a final ';' separates nothing here
+    // A tag may have braces of its own.
+    auto braces = std::ranges::count(uri, '}') - (is_cluster_uri(uri) ? std::ranges::count(uri, '{') : 0);
+    while (uri.ends_with(';') || (is_in_brackets && uri.ends_with('}') && braces-- > 0)) uri.remove_suffix(1);
     const std::string_view host = uri.substr(uri.rfind('@') + 1);
-    if (is_in_brackets && host.ends_with(']') &&
-        std::ranges::count(host, ']') > std::ranges::count(host, '[')) {
-        uri.remove_suffix(1);
-    }
-    return uri;
+    const bool closes = host.ends_with(']') && std::ranges::count(host, ']') > std::ranges::count(host, '[');
+    return uri.substr(0, uri.size() - (is_in_brackets && closes ? 1 : 0));
+}
+
+/// Throws if one list cannot have both nodes.
+inline void check_pair(const Endpoint& earlier, const Endpoint& node) {
+    const bool are_clusters = !earlier.tag().empty() && !node.tag().empty();
+    const bool is_same = earlier.same_server(node);
+    if (is_same && !are_clusters)
+        throw std::invalid_argument{joined({"redlock: the node ", node.display(), " is listed twice"})};
+    if (!are_clusters || (!is_same && earlier.tag() == node.tag())) return;
+    throw std::invalid_argument{
+        joined({"redlock: the nodes ", earlier.display(), " and ", node.display(),
+                is_same ? " share a host, so they are one cluster; each node needs a cluster of its own"
+                        : " have different tags, but a name can have only one"})};
 }
 
 /// The seeds of one URI may be on several lines, with comment lines between them.
@@ -130,18 +136,16 @@ class NodesParser {
    public:
     explicit NodesParser(const Input& input) : input_{input} {}
 
-    [[nodiscard]] Endpoints parse() && {
+    [[nodiscard]] std::vector<Endpoint> parse() && {
         const std::string_view text = input_.text;
-        if (const std::size_t nul = text.find('\0'); nul != npos) {
-            throw input_.error(text.substr(nul), "this is not text in UTF-8 or UTF-16");
-        }
+        if (text.contains('\0')) throw input_.error(text.substr(text.find('\0')), not_text);
         const auto value = input_.variable("REDLOCK_NODES");
         if (value && !value->starts_with('\'') && value->substr(0, value->rfind(" #")).contains('$')) {
             throw input_.error(*value, "variables are not expanded; write a literal '$' as %24");
         }
         read_list(value.value_or(text), false);
-        if (nodes_.empty()) throw std::invalid_argument{input_.source + " names no nodes"};
-        return nodes_;
+        if (nodes_.empty()) throw std::invalid_argument{input_.subject() + " names no nodes"};
+        return std::move(nodes_);
     }
 
    private:
@@ -189,7 +193,7 @@ class NodesParser {
         if (comment.contains(has_schemes_.value_or(true) ? "://" : ":")) {
             const bool is_list = comment.contains(',') || count_nodes(comment) > 1;
             // In "a, #b, c", or in a file whose lines a shell has joined, the comment would swallow nodes.
-            const bool may_hide = !starts_line(rest) && (is_list || !input_.text.contains('\n'));
+            const bool may_hide = !starts_line(rest) && (is_list || is_one_line_);
             if (may_hide || comment.starts_with(';')) {
                 throw input_.error(
                     rest, "a comment may hide a node; put it on a line of its own that begins with #");
@@ -241,11 +245,20 @@ class NodesParser {
         if (has_escapes && uri.contains('\\'))
             throw input_.error(start, "write %XX in place of a backslash escape");
         refuse_other_text(start, uri);
-        const std::string_view line = first_line(rest);
-        if (line.substr(0, std::min({line.find("://"), line.find("# "), line.find("// ")})).contains('@')) {
-            throw input_.error(start, "in a user or password, write a comma as %2C and a space as %20");
-        }
+        refuse_cut_password(start, rest);
         add(start, uri);
+    }
+
+    /// A password that was cut at a separator leaves its '@' before the next URI, comment or line.
+    void refuse_cut_password(std::string_view start, std::string_view rest) {
+        if (before(rest).size() < checked_until_) return;
+        const auto is_next = [&rest](std::string_view text) { return rest.starts_with(text); };
+        for (; !rest.empty() && std::ranges::none_of(std::array{"\n", "://", "# ", "// "}, is_next);
+             rest.remove_prefix(1)) {
+            if (is_next("@"))
+                throw input_.error(start, "in a user or password, write a comma as %2C and a space as %20");
+        }
+        checked_until_ = before(rest).size();
     }
 
     /// Never shows the word, which may be a password.
@@ -263,7 +276,9 @@ class NodesParser {
     }
 
     void add(std::string_view start, const std::string& uri) {
-        if (nodes_.size() == nodes_max) throw input_.error(start, "there are more than 1000 nodes");
+        hosts_ += 1 + static_cast<std::size_t>(std::ranges::count(uri, ','));
+        if (nodes_.size() == nodes_max || hosts_ > hosts_max)
+            throw input_.error(start, "there are more than 1000 nodes or 5000 hosts");
         const bool has_scheme = !is_address(uri);
         // In rediss://a:1,b:2 the second node would silently go without TLS.
         if (has_schemes_.value_or(has_scheme) != has_scheme) {
@@ -271,17 +286,15 @@ class NodesParser {
         }
         has_schemes_ = has_scheme;
         try {
-            nodes_.emplace_back(has_scheme ? uri : "redis://" + uri);
+            Endpoint node{has_scheme ? uri : "redis://" + uri};
+            if (node.display().contains(";password=") || node.display().contains("&password="))
+                throw std::invalid_argument{
+                    "the password goes before the path, as in unix://:PASSWORD@/run/redis.sock"};
+            for (const Endpoint& earlier : nodes_) check_pair(earlier, node);
+            nodes_.push_back(std::move(node));
         } catch (const std::invalid_argument& error) {
-            throw input_.error(start, std::string{words_for(error)});
-        }
-        const Endpoint& node = nodes_.back();
-        if (node.display().contains(";password=") || node.display().contains("&password=")) {
-            throw input_.error(start,
-                               "the password goes before the path, as in unix://:PASSWORD@/run/redis.sock");
-        }
-        if (std::ranges::count_if(nodes_, [&](const auto& other) { return other.same_server(node); }) > 1) {
-            throw input_.error(start, "the node " + node.display() + " is listed twice");
+            const std::string number = nodes_.empty() ? "" : joined({"node ", nodes_.size() + 1, ": "});
+            throw input_.error(start, joined({number, words_for(error)}));
         }
     }
 
@@ -290,14 +303,11 @@ class NodesParser {
         "unexpected key; list only the URIs, or put them all under one key, 'nodes' or REDLOCK_NODES";
 
     const Input& input_;
+    const bool is_one_line_ = !input_.text.contains('\n');
     std::vector<Endpoint> nodes_;
+    std::size_t hosts_ = 0;
     std::optional<bool> has_schemes_;
+    std::size_t checked_until_ = 0;  ///< by refuse_cut_password()
 };
-
-[[nodiscard]] inline Endpoints nodes_in(const std::string& source, const std::string& bytes) {
-    if (bytes.size() > file_size_max) throw std::invalid_argument{source + " is larger than 1 MiB"};
-    const Input input{source, decoded(bytes)};
-    return NodesParser{input}.parse();
-}
 
 }}}  // namespace redlock::detail::settings
