@@ -10,9 +10,9 @@
 #include <type_traits>
 #include <utility>
 
-#include "redlock/detail/api/client_interface.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/client/async_call.hpp"
+#include "redlock/detail/client/client_interface.hpp"
 #include "redlock/fwd.hpp"
 #include "redlock/redlock.hpp"
 #include "redlock/result.hpp"

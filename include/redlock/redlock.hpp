@@ -47,5 +47,5 @@
 
 #ifndef REDLOCK_COMPILED
 #include "redlock/detail/api/binding.hpp"
-#include "redlock/detail/api/client_impl.hpp"
+#include "redlock/detail/client/client.hpp"
 #endif

@@ -18,7 +18,6 @@
 
 // With REDLOCK_COMPILED, headers do not include their definitions. custom.hpp includes the templates.
 #include "redlock/detail/api/check.hpp"
-#include "redlock/detail/api/client_impl.hpp"
 #include "redlock/detail/api/endpoint.hpp"
 #include "redlock/detail/api/handoff.hpp"
 #include "redlock/detail/api/observer.hpp"
@@ -27,14 +26,14 @@
 #include "redlock/detail/api/result.hpp"
 #include "redlock/detail/api/shards.hpp"
 #include "redlock/detail/base/sanitizer_warning.hpp"
+#include "redlock/detail/client/client.hpp"
 #include "redlock/detail/client/sync_waits.hpp"
 #include "redlock/detail/engine/turn.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI {
 
 template detail::ClientInterface::Owner detail::make_client<>(std::unique_ptr<TransportBase>,
-                                                              std::unique_ptr<const ClockBase>,
-                                                              const Options&);
+                                                              std::unique_ptr<const ClockBase>, Options);
 template Task<CheckReport> detail::survey_nodes<>(Scheduler&, Token, std::string);
 
 // The tests and the simulators use these without a Redlock.
@@ -46,7 +45,6 @@ template class detail::Sharing<>;
 template class detail::Renewer<>;
 template class detail::Waiting<>;
 template class detail::Locker<>;
-template class detail::Client<>;
 template class detail::Connection<detail::OperatingSystem>;
 template class detail::BasicTransport<detail::OperatingSystem>;
 

@@ -6,9 +6,9 @@
 
 cmake_minimum_required(VERSION 4.4)
 
-set(standard algorithm array atomic charconv chrono cstddef cstdint initializer_list limits memory mutex optional span
+set(standard algorithm array atomic charconv chrono cstddef cstdint cstdio initializer_list limits memory mutex optional span
              stop_token string string_view system_error utility vector)
-set(base as_size assert clock_base fields format hash list loops ref scrub sha1 small_vector time_point timers)
+set(base as_size assert clock_base fields format hash list loops ref scrub sha1 small_vector time_point timers wording)
 set(vocabulary events fwd options result tls/session token version)
 foreach(name IN ITEMS standard base vocabulary)
   list(JOIN ${name} "|" ${name})

@@ -87,7 +87,9 @@ class AsyncUser final : private detail::CallHost {
     }
     [[nodiscard]] Changing extend(LeasePtr lease, std::chrono::milliseconds ttl,
                                   std::optional<TimePoint> give_up_at) {
-        const auto task = [&](detail::Call* call) { return locker().extend(lease, ttl, call); };
+        const auto task = [&](detail::Call* call) {
+            return locker().task_for(lease, {detail::Order::Kind::extend, ttl}, call);
+        };
         return {*this, make<void>(task), give_up_at};
     }
     [[nodiscard]] Changing unlock(LeasePtr lease, std::optional<TimePoint> give_up_at) {

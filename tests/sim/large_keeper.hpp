@@ -88,7 +88,7 @@ class LargeKeeper {
                  ++i) {
                 const LockSpecs::Ptr spec = spec_of(random.below(plan_.lock_count));
                 const Result<SimLeasePtr> result =
-                    co_await client_.locker_.try_acquire(spec, plan_.ttl, nullptr);
+                    co_await client_.locker_.acquire(spec, {.ttl = plan_.ttl}, nullptr);
                 if (result) client_.history_.report(Property::exclusion, "a rival got " + spec->resources[0]);
             }
         }

@@ -64,7 +64,8 @@ class BareCore final {
     detail::EngineEvents events_;
     const detail::Context context_;
     detail::Engine engine_{context_, events_};
-    detail::Requests requests_{context_.clock(), context_.options()};
+    detail::HighestFence highest_fence_{context_.options().fence_ttl};
+    detail::Requests requests_{context_.clock(), context_.options(), highest_fence_};
     int grants_ = 0;
 };
 

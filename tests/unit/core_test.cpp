@@ -97,8 +97,8 @@ struct Core : testing::Test {
         EXPECT_TRUE(round->has_quorum());
         return Lease::first(giver.spec, *round, core.now());
     }
-    LeasePtr join(Lease& lease) { return lease.join(lease.spec, 10s, core.now(), core.options()); }
-    LeasePtr pass_on(Lease& lease) { return lease.pass_on(lease.spec, 10s, core.now(), core.options()); }
+    LeasePtr join(Lease& lease) { return lease.join(lease.spec, {10s, core.options()}, core.now()); }
+    LeasePtr pass_on(Lease& lease) { return lease.pass_on(lease.spec, {10s, core.options()}, core.now()); }
 
     BareCore core;
     World& world = core.world;
@@ -322,7 +322,7 @@ TEST_F(Core, R33_a_change_begins_only_within_the_validity_and_after_the_previous
 
 TEST_F(Core, R48_a_reader_follows_a_renewal_only_as_far_as_a_quorum_has_proved) {
     const LeasePtr first = core.acquire(reading("name"), 10s);
-    const LeasePtr follower = first->join(first->spec, 10s, core.now(), core.options());
+    const LeasePtr follower = first->join(first->spec, {10s, core.options()}, core.now());
     ASSERT_TRUE(follower);
     follower->renewal = {1min, core.now() + 1h};
     const auto end = follower->valid_until();
@@ -380,9 +380,9 @@ TEST_F(Core, R48_a_writer_follows_no_renewal) {
 
 TEST_F(Core, R38_a_lease_is_not_passed_on_to_another_name) {
     const LeasePtr lease = core.acquire(writing("name"), 10s);
-    EXPECT_FALSE(lease->pass_on(writing("other"), 10s, core.now(), core.options()));
-    EXPECT_FALSE(lease->pass_on(fenced("name"), 10s, core.now(), core.options()));
-    EXPECT_TRUE(lease->pass_on(writing("name"), 10s, core.now(), core.options()));
+    EXPECT_FALSE(lease->pass_on(writing("other"), {10s, core.options()}, core.now()));
+    EXPECT_FALSE(lease->pass_on(fenced("name"), {10s, core.options()}, core.now()));
+    EXPECT_TRUE(lease->pass_on(writing("name"), {10s, core.options()}, core.now()));
 }
 
 TEST_F(Core, R38_a_lease_is_passed_on_once) {
@@ -409,8 +409,8 @@ TEST_F(Core, R48_nobody_joins_an_adopter) { EXPECT_FALSE(join(*adopt(*core.acqui
 TEST_F(Core, R48_a_reader_with_at_least_neither_joins_nor_is_joined) {
     const Spec lasting = reading("name");
     lasting->at_least = 1s;
-    EXPECT_FALSE(core.acquire(reading("name"), 10s)->join(lasting, 10s, core.now(), core.options()));
-    EXPECT_FALSE(core.acquire(lasting, 10s)->join(reading("name"), 10s, core.now(), core.options()));
+    EXPECT_FALSE(core.acquire(reading("name"), 10s)->join(lasting, {10s, core.options()}, core.now()));
+    EXPECT_FALSE(core.acquire(lasting, 10s)->join(reading("name"), {10s, core.options()}, core.now()));
 }
 
 TEST_F(Core, R48_the_last_reader_has_nobody_to_leave_its_token_to) {
@@ -424,15 +424,15 @@ TEST_F(Core, R48_the_last_reader_has_nobody_to_leave_its_token_to) {
 
 TEST_F(Core, R48_only_a_reader_of_the_same_name_joins) {
     const LeasePtr lease = core.acquire(reading("name"), 10s);
-    EXPECT_FALSE(lease->join(reading("other"), 10s, core.now(), core.options()));
-    EXPECT_FALSE(lease->join(writing("name"), 10s, core.now(), core.options()));
-    EXPECT_TRUE(lease->join(reading("name"), 10s, core.now(), core.options()));
+    EXPECT_FALSE(lease->join(reading("other"), {10s, core.options()}, core.now()));
+    EXPECT_FALSE(lease->join(writing("name"), {10s, core.options()}, core.now()));
+    EXPECT_TRUE(lease->join(reading("name"), {10s, core.options()}, core.now()));
 }
 
 TEST_F(Core, R48_a_token_is_not_handed_over_while_other_readers_use_it) {
     const Spec spec = reading("name");
     const LeasePtr first = core.acquire(spec, 10s);
-    const LeasePtr second = first->join(spec, 10s, core.now(), core.options());
+    const LeasePtr second = first->join(spec, {10s, core.options()}, core.now());
     EXPECT_FALSE(first->begin_hand_over(core.now()));
     ASSERT_TRUE(second->leave_to_others(core.now()));
     ASSERT_TRUE(first->take_token());
@@ -459,7 +459,7 @@ TEST_F(Core, R49_every_release_keeps_the_minimum_time_of_holding) {
 
 TEST_F(Core, building_a_release_ends_every_lease_of_the_grant) {
     const LeasePtr first = core.acquire(reading("name"), 10s);
-    const LeasePtr joined = first->join(first->spec, 10s, core.now(), core.options());
+    const LeasePtr joined = first->join(first->spec, {10s, core.options()}, core.now());
     ASSERT_TRUE(joined && joined->is_valid_at(core.now()));
     static_cast<void>(requests.release(*first));
     for (const LeasePtr& lease : {first, joined}) {
@@ -537,7 +537,8 @@ TEST_F(Core, R63_an_adopter_with_a_will_does_not_keep_the_fencing_tokens_that_it
     Options options = core.options();
     options.will = std::make_shared<UnopenedWill>();
     const detail::ClockOf clock{world.clock};
-    const detail::Requests with_will{clock, options};
+    const detail::HighestFence highest{options.fence_ttl};
+    const detail::Requests with_will{clock, options, highest};
     const Spec spec = fenced("name");
     const LeasePtr giver = core.acquire(spec, 10s);
     const detail::Fences handed = giver->grant->fences();

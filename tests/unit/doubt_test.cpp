@@ -146,19 +146,19 @@ TEST_F(DoubtInTheCore, R79_a_lease_that_is_passed_on_takes_its_doubt_along) {
     const auto lease = core.acquire(writing, 1h);
     core.world.clock.advance(20s);
     lease->confirm_keys(*core.ask(core.requests().confirm(*lease)), core.now());
-    const auto passed = lease->pass_on(writing, 1h, core.now() + 20s, core.options());
+    const auto passed = lease->pass_on(writing, {1h, core.options()}, core.now() + 20s);
     ASSERT_TRUE(passed);
     EXPECT_GT(passed->owned_for(core.now() + 29s), 0s);
-    EXPECT_FALSE(passed->pass_on(writing, 1h, core.now() + 30s, core.options()));
+    EXPECT_FALSE(passed->pass_on(writing, {1h, core.options()}, core.now() + 30s));
     EXPECT_EQ(passed->owned_for(core.now() + 30s), 0s);
 }
 
 TEST_F(DoubtInTheCore, R79_nobody_joins_a_reader_in_doubt) {
     const auto lease = core.acquire(reading, 1h);
-    const auto joined = lease->join(reading, 1h, core.now() + 29s, core.options());
+    const auto joined = lease->join(reading, {1h, core.options()}, core.now() + 29s);
     ASSERT_TRUE(joined);
     EXPECT_EQ(joined->owned_for(core.now() + 30s), 0s);
-    EXPECT_FALSE(lease->join(reading, 1h, core.now() + 30s, core.options()));
+    EXPECT_FALSE(lease->join(reading, {1h, core.options()}, core.now() + 30s));
 }
 
 TEST(DoubtedLock, R79_every_call_says_that_it_is_lost) {

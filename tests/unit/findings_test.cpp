@@ -127,7 +127,7 @@ TEST_F(Findings, A_login_that_fails_for_the_state_of_the_server_gets_the_remedy_
             nodes[0] = {endpoint, false, Vote::refused, error};
             const Finding finding = report().findings.back();
             EXPECT_EQ(finding.code, Code::login_refused);
-            EXPECT_EQ(finding.remedy, detail::request_remedy(error, endpoint)) << error;
+            EXPECT_EQ(finding.remedy, detail::request_remedy(error, endpoint, {})) << error;
         }
     }
 }

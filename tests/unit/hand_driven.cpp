@@ -67,12 +67,12 @@ HandDriven::LeasePtr HandDriven::read(const std::string& name, const LockOptions
 }
 
 HandDriven::StartedPtr<Result<void>> HandDriven::start_share(const LeasePtr& lease) {
-    return start(locker_.share(lease, nullptr));
+    return start(locker_.task_for(lease, {detail::Order::Kind::share}, nullptr));
 }
 
 HandDriven::StartedPtr<Result<void>> HandDriven::start_extend(const LeasePtr& lease,
                                                               std::chrono::milliseconds ttl) {
-    return start(locker_.extend(lease, ttl, nullptr));
+    return start(locker_.task_for(lease, {detail::Order::Kind::extend, ttl}, nullptr));
 }
 
 HandDriven::StartedPtr<Result<void>> HandDriven::start_unlock(const LeasePtr& lease, detail::Call* call) {

@@ -117,7 +117,7 @@ TEST(Renewer, R48_a_holder_near_its_limit_does_not_drain_the_validity_of_another
     World world{3};
     HandDriven client{world};
     const auto limited = client.read("name", {.ttl = 3s});
-    const auto other = limited->join(limited->spec, 3s, world.clock.point(), plain_options());
+    const auto other = limited->join(limited->spec, {3s, plain_options()}, world.clock.point());
     ASSERT_TRUE(other);
     limited->renewal = {3s, limited->acquired_at + 3100ms};
     other->renewal = {3s, other->acquired_at + 1h};

@@ -6,12 +6,12 @@
 #include <stdexcept>
 #include <utility>
 
-#include <redlock/detail/api/binding.hpp>
 #include <redlock/detail/check/inspection.hpp>
 #include <redlock/detail/check/questions.hpp>
 #include <redlock/detail/check/statuses.hpp>
 #include <redlock/detail/client/arguments.hpp>
-#include <redlock/detail/client/client.hpp>
+#include <redlock/detail/client/client_interface.hpp>
+#include <redlock/detail/engine/engine.hpp>
 
 namespace command {
 namespace {
@@ -21,6 +21,8 @@ using detail::Engine;
 using redlock::Vote;
 using Rounds = std::vector<detail::RoundPtr>;
 using detail::Ballots;
+
+Engine& engine_of(const redlock::Redlock& locks) { return detail::client_of(locks)->engine(); }
 
 detail::RoundPtr round_of(Engine& engine, detail::Command command) {
     const auto now = engine.now();
@@ -77,10 +79,6 @@ redlock::Task<bool> disconnect(Engine& engine) {
 
 }  // namespace
 
-struct Nodes::Client final : detail::Client<> {
-    using detail::Client<>::Client;
-};
-
 Nodes::Nodes(const Settings& settings) {
     const redlock::Endpoints nodes = nodes_of(settings);
     connect_to(nodes, options_of(settings, nodes));
@@ -89,25 +87,22 @@ Nodes::Nodes(const Settings& settings) {
 Nodes::Nodes(const redlock::Endpoints& nodes, const redlock::Options& options) { connect_to(nodes, options); }
 
 void Nodes::connect_to(const redlock::Endpoints& nodes, const redlock::Options& options) {
-    auto transport =
-        std::make_unique<redlock::hiredis::Transport>(detail::validated(nodes.list(), options), options);
-    client_ =
-        std::make_unique<Client>(std::move(transport), detail::clock_of(redlock::LeaseClock{}), options);
+    locks_.emplace(nodes, options);
     left_out_.resize(nodes.list().size());
     role_requests_.assign(size(), Request{"INFO", "replication"});
 }
 
 // We hold no locks, so the client need not wait for a hung node once more.
-Nodes::~Nodes() { static_cast<void>(client_->engine().run(disconnect(client_->engine()))); }
+Nodes::~Nodes() { static_cast<void>(engine_of(*locks_).run(disconnect(engine_of(*locks_)))); }
 
 std::size_t Nodes::quorum() const noexcept { return detail::quorum_of(size()); }
 
-const redlock::Options& Nodes::options() const noexcept { return client_->engine().options(); }
+const redlock::Options& Nodes::options() const noexcept { return engine_of(*locks_).options(); }
 
 std::vector<redlock::NodeStatus> Nodes::refresh() {
     using State = redlock::NodeStatus::State;
     std::vector<redlock::NodeStatus> statuses =
-        client_->engine().run(detail::gather_statuses(client_->engine()));
+        engine_of(*locks_).run(detail::gather_statuses(engine_of(*locks_)));
     for (std::size_t i = 0; i < size(); ++i) {
         const bool answers = statuses[i].state == State::up || statuses[i].state == State::quarantined;
         left_out_[i] = answers ? "" : statuses[i].detail;
@@ -127,7 +122,7 @@ std::vector<redlock::NodeStatus> Nodes::refresh() {
 std::vector<redlock::Inspection> Nodes::inspect(const std::vector<std::string>& names) {
     constexpr std::size_t batch_names = 100;
     constexpr std::size_t batch_bytes = 256'000;
-    Engine& engine = client_->engine();
+    Engine& engine = engine_of(*locks_);
     std::vector<redlock::Inspection> all;
     for (auto name = names.begin(); name != names.end();) {
         Rounds rounds;
@@ -145,7 +140,7 @@ std::vector<redlock::Inspection> Nodes::inspect(const std::vector<std::string>& 
 }
 
 std::vector<redlock::NodeReport> Nodes::ask(const std::vector<Request>& requests) {
-    Engine& engine = client_->engine();
+    Engine& engine = engine_of(*locks_);
     Rounds rounds;
     for (std::size_t node = 0; node < size(); ++node) {
         rounds.push_back(round_of(engine, detail::question_command(requests[node])));
@@ -160,7 +155,7 @@ std::vector<redlock::NodeReport> Nodes::ask(const std::vector<Request>& requests
     return engine.reports(answers);
 }
 
-std::string_view Nodes::tag() const noexcept { return client_->engine().transport().tag(); }
+std::string_view Nodes::tag() const noexcept { return engine_of(*locks_).transport().tag(); }
 
 void Nodes::validate_name(const std::string& name) const {
     if (const auto bad = detail::check_names({name}, tag())) throw std::invalid_argument{bad->message()};

@@ -3,7 +3,7 @@
 #pragma once
 
 #include <cstddef>
-#include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -47,9 +47,7 @@ class Nodes {
    private:
     void connect_to(const redlock::Endpoints& nodes, const redlock::Options& options);
 
-    struct Client;
-
-    std::unique_ptr<Client> client_;
+    std::optional<redlock::Redlock> locks_;
     std::vector<Request> role_requests_;  ///< empty for a node that has denied it
     std::vector<std::string> left_out_;   ///< the reason for each node; empty if the node answers
 };

@@ -6,10 +6,28 @@
 #include <utility>
 
 #include "redlock/async.hpp"
-#include "redlock/detail/api/client_interface.hpp"
 #include "redlock/detail/api/redlock.hpp"
+#include "redlock/detail/client/client_interface.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI {
+
+namespace detail {
+
+template <class Lock>
+[[nodiscard]] Async<Result<Lock>> async_take(const ClientInterface::Owner& client, const Claim& claim,
+                                             AsyncOptions&& options) {
+    if (!is_open(client)) return failed_call<Result<Lock>>(closed_redlock(client));
+    return Async<Result<Lock>>{client->async_take(client, claim, std::move(options))};
+}
+
+[[nodiscard]] inline ClientInterface::Changing async_change(const ClientInterface::Owner& client,
+                                                            const LeasePtr& lease, const Order& order,
+                                                            AsyncOptions&& options) {
+    if (!is_open(client)) return failed<Result<void>>(closed_lock(client));
+    return client->async_change(client, lease, order, std::move(options));
+}
+
+}  // namespace detail
 
 template <class Transport, class Clock>
 auto BasicRedlock<Transport, Clock>::async_try_lock(const Resources& resources, std::chrono::milliseconds ttl,
@@ -20,45 +38,41 @@ auto BasicRedlock<Transport, Clock>::async_try_lock(const Resources& resources, 
 template <class Transport, class Clock>
 auto BasicRedlock<Transport, Clock>::async_lock(const Resources& resources, const LockOptions& how,
                                                 AsyncOptions options) -> Async<Result<lock_type>> {
-    if (!client_) return detail::failed_call<Result<lock_type>>(detail::moved_from());
-    return Async<Result<lock_type>>{client_->async_lock(client_, resources, how, std::move(options))};
+    return detail::async_take<lock_type>(client_, {resources, how}, std::move(options));
 }
 
 template <class Transport, class Clock>
 auto BasicRedlock<Transport, Clock>::async_adopt(const Handoff& handoff, const LockOptions& how,
                                                  AsyncOptions options) -> Async<Result<lock_type>> {
-    if (!client_) return detail::failed_call<Result<lock_type>>(detail::moved_from());
-    return Async<Result<lock_type>>{client_->async_adopt(client_, detail::resources_of(handoff),
-                                                         handoff.token, handoff.fencing_tokens, how,
-                                                         std::move(options))};
+    return detail::async_take<lock_type>(
+        client_, {detail::resources_of(handoff), how, &handoff.token, handoff.fencing_tokens},
+        std::move(options));
 }
 
 template <class Transport, class Clock>
 auto BasicRedlock<Transport, Clock>::async_adopt(const Resources& resources, const Token& token,
                                                  const LockOptions& how, AsyncOptions options)
     -> Async<Result<lock_type>> {
-    if (!client_) return detail::failed_call<Result<lock_type>>(detail::moved_from());
-    return Async<Result<lock_type>>{
-        client_->async_adopt(client_, resources, token, {}, how, std::move(options))};
+    return detail::async_take<lock_type>(client_, {resources, how, &token}, std::move(options));
 }
 
 template <class Transport, class Clock>
 Async<Result<void>> BasicLock<Transport, Clock>::async_extend(std::chrono::milliseconds ttl,
                                                               AsyncOptions options) {
-    if (!lease_) return detail::failed_call<Result<void>>(detail::owns_nothing());
-    return Async<Result<void>>{client_->async_extend(client_, lease_, ttl, std::move(options))};
+    return Async<Result<void>>{
+        detail::async_change(client_, lease_, {detail::Order::Kind::extend, ttl}, std::move(options))};
 }
 
 template <class Transport, class Clock>
 Async<Result<void>> BasicLock<Transport, Clock>::async_share(AsyncOptions options) {
-    if (!lease_) return detail::failed_call<Result<void>>(detail::owns_nothing());
-    return Async<Result<void>>{client_->async_share(client_, lease_, std::move(options))};
+    return Async<Result<void>>{
+        detail::async_change(client_, lease_, {detail::Order::Kind::share}, std::move(options))};
 }
 
 template <class Transport, class Clock>
 Async<Result<void>> BasicLock<Transport, Clock>::async_unlock(AsyncOptions options) {
-    if (!lease_) return detail::failed_call<Result<void>>(detail::owns_nothing());
-    return Async<Result<void>>{client_->async_unlock(client_, lease_, std::move(options))};
+    return Async<Result<void>>{
+        detail::async_change(client_, lease_, {detail::Order::Kind::unlock}, std::move(options))};
 }
 
 }}  // namespace redlock

@@ -144,9 +144,6 @@ class LogObserver : public Observer {
         }
     }
 
-    void on_node_down(const NodeEvent& event) override {
-        write(Level::debug, {event.endpoint, " missed a vote: ", event.detail});
-    }
     void on_node_health(const NodeHealthEvent& event) override {
         if (event.state == Health::healthy) {
             return write(event.before == Health::healthy ? Level::info : Level::warning,

@@ -10,10 +10,10 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/detail/api/client_interface.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/lazy.hpp"
-#include "redlock/detail/lock/failures.hpp"
+#include "redlock/detail/client/client_interface.hpp"
+#include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/will/execution.hpp"
 #include "redlock/detail/will/reading.hpp"
 #include "redlock/detail/will/will_file.hpp"
@@ -26,9 +26,7 @@ template <class Skips>
 [[nodiscard]] Result<std::vector<FoundWill>> execute_each_will(const ClientInterface::Owner& client,
                                                                const std::filesystem::path& directory,
                                                                const Skips& skips) {
-    if (!client) return moved_from();
-    Scheduler* const scheduler = client->scheduler();
-    if (scheduler == nullptr) return after_fork();
+    if (!is_open(client)) return closed_redlock(client);
     const auto paths = wills_in(directory);
     if (!paths) return paths.error();
     std::uint64_t boot = 0;
@@ -41,7 +39,7 @@ template <class Skips>
     for (const std::filesystem::path& path : *paths) {
         if (auto will = skips(path) ? std::nullopt : read_will(path, boot)) wills.push_back(*std::move(will));
     }
-    Execution<> execution{*scheduler, wills};
+    Execution<> execution{client->engine(), wills};
     if (execution.has_requests()) client->run_task(execution.send());
     execution.remove_files();
     return wills;
@@ -53,7 +51,7 @@ class WillTotals {
     void execute(const ClientInterface::Owner& client, const std::filesystem::path& directory) {
         const auto wills = execute_each_will(client, directory, [](const auto& /*path*/) { return false; });
         if (!wills) return add(wills.error());
-        EventQueue* const events = client->scheduler()->context().events();
+        EventQueue* const events = client->engine().context().events();
         for (const FoundWill& will : *wills) {
             freed_ += will.freed.size();
             if (will.failure) {

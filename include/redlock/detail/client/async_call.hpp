@@ -37,6 +37,11 @@ struct Continuation {
             coroutine.address()};
 }
 
+[[nodiscard]] inline Failure after_fork() {
+    return Failure{errc::invalid_argument,
+                   "the client was made before a fork; make a new one in the child process"};
+}
+
 template <class T>
 class AsyncCall : public Counted {
    public:

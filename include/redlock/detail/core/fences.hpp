@@ -1,52 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-// Fencing tokens: what a client proposes, and what a quorum agrees on.
-//
-// The clock only makes agreement fast. The counters make it safe, so any number is a correct proposal.
+// Finds the fencing tokens that a quorum agrees on.
 #pragma once
 
 #include <algorithm>
-#include <atomic>
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reply.hpp"
-#include "redlock/token.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// Holds one number per resource, in the spec's order, or none without fencing. If an acquire reserves
 /// several numbers for a resource, this holds the last one.
 using Fences = Numbers;
-
-/// The largest fencing token that this client has had. Thread-safe.
-class HighestFence {
-   public:
-    explicit HighestFence(std::chrono::microseconds fence_ttl) noexcept
-        : longest_lead_us_{fence_ttl.count() / 2} {}
-
-    /// Returns the value to propose for the last of `numbers` new numbers. It ignores a token far ahead of
-    /// the clock, because a counter with that value would expire before the clocks have passed it (R72).
-    [[nodiscard]] std::int64_t proposal(std::int64_t wall_us, std::int64_t numbers) const noexcept {
-        const std::int64_t highest = highest_.load(std::memory_order_relaxed);
-        const bool is_far_ahead = highest - longest_lead_us_ > std::max<std::int64_t>(wall_us, 0);
-        const std::int64_t next = (is_far_ahead ? 0 : highest) + numbers;
-        return std::min<std::int64_t>(std::max(wall_us, next), fencing_token_max);
-    }
-
-    void note(const Fences& fences) noexcept {
-        for (const std::int64_t fence : fences) {
-            std::int64_t known = highest_.load(std::memory_order_relaxed);
-            while (known < fence && !highest_.compare_exchange_weak(known, fence)) {
-            }
-        }
-    }
-
-   private:
-    const std::int64_t longest_lead_us_;
-    std::atomic<std::int64_t> highest_{0};
-};
 
 [[nodiscard]] inline bool gave_fences(const Ballot& ballot, std::size_t count) noexcept {
     return ballot.vote == Vote::granted && ballot.values.size() == count;

@@ -74,7 +74,7 @@ inline bool Node::note_mark(Command::Kind kind, const Ballot& answer) {
 inline void Node::update_mark() {
     if (!mark_pace_.is_answered() || !is_up) return;
     if (eligibility().is_outdated()) return send_for_mark(eligibility_.script());
-    if (reporter) reporter->check_quarantine();
+    if (reporter) reporter->health.check_quarantine();
 }
 
 /// Completes the oldest request in flight.
@@ -94,7 +94,7 @@ inline void Node::complete(const Reply& reply, Ballot& answer) {
     note_ack(*round, answer);
 
     if (round->traits().is_release) forms_.native_release.on_answer(round->command, answer.vote);
-    if (reporter && !is_contradicted) reporter->on_answer(*round, answer);
+    if (reporter && !is_contradicted) reporter->health.on_answer(round->command, answer);
     const bool is_refused = answer.vote == Vote::refused;
     const std::string contradiction = is_contradicted ? answer.text : std::string{};
     vote(round, std::move(answer));
@@ -111,9 +111,36 @@ inline void Node::vote(const RoundPtr& round, Ballot&& answer) {
         answer = {Vote::refused, own_clock_.reason()};
     if (round->decided) answer.values.clear();  // nobody reads late values
     const Vote before = round->ballots[index_].vote;
-    if (const std::optional<Objection> objection = cast(*round, std::move(answer)))
-        round->explain(index_, describe(*objection, clock_watch()));
+    round->delivery(index_).suspicions = data_epoch.suspicions();
+    round->delivery(index_).clock_jumped = clock_watch.jumped();
+    if (const std::optional<Objection> objection = cast(*round, std::move(answer))) {
+        round->explain(index_, describe(*objection));
+    } else if (clock_watch.last_jump() && round->stamp.proof != Proof::nothing) {
+        withdraw_if_stale(*round);
+    }
     owner_.on_answer(index_, round, before);
+}
+
+inline bool Node::withdraw_if_stale(Round& round) const {
+    if (round.ballots[index_].vote != Vote::granted) return false;
+    const bool is_suspected = round.delivery(index_).suspicions != data_epoch.suspicions();
+    if (!is_suspected && !has_jumped_since_keys(round)) return false;
+    withdraw(round);
+    round.explain(index_, is_suspected ? describe(Objection{Objection::Kind::data_lost})
+                                       : clock_watch.last_jump()->text());
+    return true;
+}
+
+/// Returns true if the request builds on a lease's keys, and the node's clock has jumped by more than the
+/// drift since they were set or last extended (R35). The only node is exempt: no other could confirm the
+/// lease, and its yes shows that the keys have outlasted the jump.
+inline bool Node::has_jumped_since_keys(const Round& round) const noexcept {
+    const Command::Kind kind = round.command.kind();
+    const bool builds_on_keys = kind == Command::Kind::extend || kind == Command::Kind::share;
+    if (!clock_watch.last_jump() || !builds_on_keys || !round.stamp.grant->has_lease()) return false;
+    if (round.ballots.size() == 1) return false;
+    const RoundSummary& last = round.stamp.grant->last_confirmed();
+    return clock_watch.jumped() - last.ballots[index_].delivery.clock_jumped > last.drift;
 }
 
 /// Some answers would mislead the user, although no lease depends on them. In quarantine, "there is no such
@@ -169,13 +196,11 @@ inline void Node::on_time(const Round& round, const Ballot& answer, const Reply&
         return time_pace_.on_refused(reply.kind != Reply::Kind::error || forbids(reply, {"time", "TIME"}));
     }
     time_pace_.on_time();
-    const auto jump = note_time(answer.values.front(), round.started);
+    const auto jump = clock_watch.on_time(answer.values.front(), round.started, context_.now(), options());
     own_clock_.on_time(index_, answer.values.front(), round.started);
     if (!reporter) return;
     reporter->on_time(answer.values.front(), round.started);
-    if (jump)
-        reporter->on_clock_jumped(jump->by,
-                                  [&] { return describe_jump(jump->by, jump->is_of_another_server); });
+    if (jump) reporter->on_clock_jumped(*jump);
 }
 
 }}}  // namespace redlock::detail

@@ -8,7 +8,6 @@
 
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/times.hpp"
-#include "redlock/detail/core/clock_watch.hpp"
 #include "redlock/detail/core/eligibility.hpp"
 #include "redlock/detail/core/voter.hpp"
 #include "redlock/detail/nodes/transport.hpp"
@@ -57,19 +56,12 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
     return joined({"ACL SETUSER <user> +info +eval +time +get +set ~", quarantine.key});
 }
 
-[[nodiscard]] inline std::string describe_jump(std::chrono::microseconds by, bool is_of_another_server) {
-    if (is_of_another_server) return joined({"another server with another clock (", signed_time(by), ")"});
-    return joined({"its clock has jumped by ", signed_time(by)});
-}
-
-[[nodiscard]] inline std::string describe(const Objection& objection, const ClockWatch& clock_watch) {
+[[nodiscard]] inline std::string describe(const Objection& objection) {
     using Kind = Objection::Kind;
     switch (objection.kind) {
         case Kind::given_up: break;
         case Kind::twin: return std::string{same_server.text};
         case Kind::quarantine: return describe(objection.quarantine);
-        case Kind::clock_jump:
-            return describe_jump(clock_watch.last_jump()->by, clock_watch.last_jump()->is_of_another_server);
         case Kind::data_lost: return "it may have lost its data since it said yes";
         case Kind::owes_rival: return "it has just lost its data, and may have said yes to a rival before";
     }

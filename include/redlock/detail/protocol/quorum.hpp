@@ -47,14 +47,6 @@ inline constexpr std::chrono::milliseconds longest_ttl = std::chrono::hours{8'76
     return ttl - drift_of(ttl, options);
 }
 
-/// Returns true if a call may get an existing lease whose remaining validity is `left`. That must be between
-/// three quarters and all of the validity that the call asked for.
-[[nodiscard]] inline bool suits(std::chrono::nanoseconds left, std::chrono::milliseconds asked_for,
-                                const Options& options) noexcept {
-    const std::chrono::nanoseconds full = validity_of(asked_for, options);
-    return 3 * (full / 4) <= left && left <= full;
-}
-
 /// Counts the votes of one round as they arrive.
 class Tally {
    public:

@@ -14,6 +14,11 @@
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
+[[nodiscard]] inline std::optional<std::chrono::milliseconds> renewal_ttl(const Lease& lease, TimePoint when,
+                                                                          const Options& options) {
+    return renewal_ttl(lease.renewal, lease.valid_until(), when, options);
+}
+
 [[nodiscard]] inline std::chrono::nanoseconds pause_after_look(const Options& options) noexcept {
     return std::chrono::nanoseconds{quarantine_of(options)} / 30;
 }
@@ -45,7 +50,7 @@ class DueTimes {
     [[nodiscard]] bool would_gain_much(const Lease& lease, TimePoint now) const {
         const std::chrono::nanoseconds left = lease.remaining(now);
         if (left > due_validity(lease)) return false;
-        const auto ttl = lease.renewal_ttl(now, options_);
+        const auto ttl = renewal_ttl(lease, now, options_);
         return ttl && *ttl - left > *ttl / 4;
     }
 

@@ -6,10 +6,12 @@
 #include <chrono>
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "redlock/detail/base/clock_base.hpp"
 #include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/base/times.hpp"
 #include "redlock/options.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
@@ -18,6 +20,12 @@ struct ClockJump {
     std::chrono::microseconds by{0};  ///< the midpoint of the possible range; negative if it went back
     TimePoint noticed{};
     bool is_of_another_server = false;  ///< a failover brought in another machine with its own clock
+
+    [[nodiscard]] std::string text() const {
+        if (is_of_another_server)
+            return joined({"another server with another clock (", signed_time(by), ")"});
+        return joined({"its clock has jumped by ", signed_time(by)});
+    }
 };
 
 /// Compares a node's replies to TIME with our LeaseClock, which a step of our own wall clock does not affect.
