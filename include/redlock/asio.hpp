@@ -414,7 +414,8 @@ class BasicRedlock {
     };
 
     [[nodiscard]] Async<Result<void>> ours(const Lock& lock, Async<Result<void>> call) const {
-        if (redlock::detail::is_driven_by(lock, *locks_)) return call;
+        const auto& own = redlock::detail::Inside::client_of(lock);
+        if (!own || own == redlock::detail::Inside::client_of(*locks_)) return call;
         return redlock::detail::failed_call<Result<void>>(
             Failure{errc::invalid_argument,
                     "the Lock is from another Redlock, which this event loop does not drive"});

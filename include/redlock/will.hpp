@@ -82,7 +82,7 @@ template <class Transport, class Clock>
 [[nodiscard]] Result<std::size_t> execute_wills(BasicRedlock<Transport, Clock>& locks,
                                                 const std::filesystem::path& directory) {
     detail::WillTotals totals;
-    totals.execute(detail::client_of(locks), directory);
+    totals.execute(detail::Inside::client_of(locks), directory);
     return std::move(totals).result();
 }
 
@@ -95,7 +95,7 @@ template <std::same_as<Shards> AllShards>
     for (std::size_t i = 0; i < shards.size(); ++i) {
         const std::filesystem::path own = directory / detail::directory_name_of(shards.name(i));
         if (std::error_code error; !std::filesystem::exists(own, error) && !error) continue;
-        totals.execute(detail::client_of(shards[i]), own);
+        totals.execute(detail::Inside::client_of(shards[i]), own);
     }
     return std::move(totals).result();
 }

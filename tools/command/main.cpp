@@ -16,7 +16,6 @@
 #include <redlock/version.hpp>
 
 #include "reports/flags.hpp"
-#include "reports/json.hpp"
 #include "run/flags.hpp"
 #include "settings/flags.hpp"
 #include "wills/flags.hpp"

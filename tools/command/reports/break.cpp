@@ -245,7 +245,7 @@ int report(const Replies& replies, std::size_t quorum, const std::string& name, 
 }  // namespace
 
 int break_lock(const Settings& settings, const std::string& name, bool is_confirmed, bool is_forced) {
-    Nodes nodes{settings};
+    Nodes nodes{connect(settings)};
     nodes.validate_name(name);
     const Replies kinds = classify(nodes, name);
     // Data on a minority stays, but does not protect a lock on the other nodes.

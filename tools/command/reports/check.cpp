@@ -20,7 +20,6 @@
 #include <redlock/shards.hpp>
 
 #include "reports/accept.hpp"
-#include "reports/json.hpp"
 #include "reports/reports.hpp"
 #include "reports/variables.hpp"
 

@@ -132,4 +132,18 @@ std::string description_of(const std::string& name, const Inspection& seen, cons
     return joined({redlock::detail::printable(name), ": ", summary_of(seen), "\n", remark, table.text()});
 }
 
+std::string lock_json(const std::string& name, const Inspection& seen) {
+    const bool expires = !seen.holder.empty() && seen.remaining != redlock::forever;
+    const auto since = held_since(seen);
+    return json::object({{"name", json::text(name)},
+                         {"state", json::text(to_string(seen.state))},
+                         {"holder", json::text(seen.holder)},
+                         {"owner", json::text(seen.owner)},
+                         {"readers", std::to_string(seen.readers)},
+                         {"votes", std::to_string(votes_for(seen, seen.holder))},
+                         {"remaining_ms", expires ? std::to_string(seen.remaining.count()) : "null"},
+                         {"since_us", since ? std::to_string(since->time_since_epoch().count()) : "null"},
+                         {"reader_owners", json::texts(seen.reader_owners)}});
+}
+
 }  // namespace command

@@ -75,4 +75,7 @@ template <class Seen>
 [[nodiscard]] std::string description_of(const std::string& name, const redlock::Inspection& seen,
                                          const std::string& remark);
 
+/// The object that inspect and list share.
+[[nodiscard]] std::string lock_json(const std::string& name, const redlock::Inspection& seen);
+
 }  // namespace command

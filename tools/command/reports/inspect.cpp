@@ -10,7 +10,6 @@
 #include <redlock/redlock.hpp>
 
 #include "reports/holder.hpp"
-#include "reports/json.hpp"
 #include "reports/permits.hpp"
 #include "reports/reports.hpp"
 
@@ -43,7 +42,7 @@ std::vector<std::string> permits_beside(const std::string& name, const redlock::
     for (std::size_t i = 0; i < seen.nodes.size(); ++i) {
         if (seen.nodes[i].report.vote == redlock::Vote::granted) answering.push_back(all.list()[i]);
     }
-    Nodes nodes{answering, options};
+    Nodes nodes{redlock::Redlock{answering, options}};
     nodes.refresh();
     return held_permits(nodes, redlock::detail::quorum_of(seen.nodes.size()), name);
 }
@@ -65,7 +64,7 @@ int inspect(const Settings& settings, const std::string& name, bool is_json) {
         std::cout << description_of(name, *seen, line_on_permits(name, permits));
         return seen->state == State::undecided ? 1 : 0;
     }
-    std::cout << json::merged(json::merged(json::lock(name, *seen), permits_json(permits)), nodes_json(*seen))
+    std::cout << json::merged(json::merged(lock_json(name, *seen), permits_json(permits)), nodes_json(*seen))
               << '\n';
     if (seen->state == State::undecided) return 2;
     return seen->state == State::held ? 1 : 0;

@@ -15,7 +15,6 @@
 #include <redlock/detail/protocol/lock_spec.hpp>
 
 #include "reports/holder.hpp"
-#include "reports/json.hpp"
 #include "reports/lua.hpp"
 #include "reports/nodes.hpp"
 #include "reports/reports.hpp"
@@ -175,7 +174,7 @@ std::string json_of(const Scan& scan, const std::vector<std::string>& locks, boo
 
 int list(const Settings& settings, const std::string& pattern, bool wants_all, bool is_json) {
     if (pattern.empty()) throw std::invalid_argument{"the pattern is empty; leave it out to list all locks"};
-    Nodes nodes{settings};
+    Nodes nodes{connect(settings)};
     const std::string_view tag = redlock::detail::hash_tag_of(pattern);
     if (!nodes.tag().empty() && !tag.empty() && tag != nodes.tag()) {
         say(redlock::detail::printable(redlock::detail::joined(
@@ -191,7 +190,7 @@ int list(const Settings& settings, const std::string& pattern, bool wants_all, b
         add_failures(scan, seen, redlock::detail::fence_key(names[i], nodes.options().fence_suffix));
         if (!has_keys(seen) || (seen.state == Inspection::State::available && !wants_all)) continue;
         if (is_json) {
-            objects.push_back(json::lock(names[i], seen));
+            objects.push_back(lock_json(names[i], seen));
         } else {
             table.add(row_of(names[i], seen));
         }

@@ -22,7 +22,7 @@ using redlock::Vote;
 using Rounds = std::vector<detail::RoundPtr>;
 using detail::Ballots;
 
-Engine& engine_of(const redlock::Redlock& locks) { return detail::client_of(locks)->engine(); }
+Engine& engine_of(const redlock::Redlock& locks) { return detail::Inside::client_of(locks)->engine(); }
 
 detail::RoundPtr round_of(Engine& engine, detail::Command command) {
     const auto now = engine.now();
@@ -79,30 +79,22 @@ redlock::Task<bool> disconnect(Engine& engine) {
 
 }  // namespace
 
-Nodes::Nodes(const Settings& settings) {
-    const redlock::Endpoints nodes = nodes_of(settings);
-    connect_to(nodes, options_of(settings, nodes));
-}
-
-Nodes::Nodes(const redlock::Endpoints& nodes, const redlock::Options& options) { connect_to(nodes, options); }
-
-void Nodes::connect_to(const redlock::Endpoints& nodes, const redlock::Options& options) {
-    locks_.emplace(nodes, options);
-    left_out_.resize(nodes.list().size());
-    role_requests_.assign(size(), Request{"INFO", "replication"});
-}
+Nodes::Nodes(redlock::Redlock locks)
+    : locks_{std::move(locks)},
+      role_requests_(engine_of(locks_).size(), Request{"INFO", "replication"}),
+      left_out_(role_requests_.size()) {}
 
 // We hold no locks, so the client need not wait for a hung node once more.
-Nodes::~Nodes() { static_cast<void>(engine_of(*locks_).run(disconnect(engine_of(*locks_)))); }
+Nodes::~Nodes() { static_cast<void>(engine_of(locks_).run(disconnect(engine_of(locks_)))); }
 
 std::size_t Nodes::quorum() const noexcept { return detail::quorum_of(size()); }
 
-const redlock::Options& Nodes::options() const noexcept { return engine_of(*locks_).options(); }
+const redlock::Options& Nodes::options() const noexcept { return engine_of(locks_).options(); }
 
 std::vector<redlock::NodeStatus> Nodes::refresh() {
     using State = redlock::NodeStatus::State;
     std::vector<redlock::NodeStatus> statuses =
-        engine_of(*locks_).run(detail::gather_statuses(engine_of(*locks_)));
+        engine_of(locks_).run(detail::gather_statuses(engine_of(locks_)));
     for (std::size_t i = 0; i < size(); ++i) {
         const bool answers = statuses[i].state == State::up || statuses[i].state == State::quarantined;
         left_out_[i] = answers ? "" : statuses[i].detail;
@@ -122,7 +114,7 @@ std::vector<redlock::NodeStatus> Nodes::refresh() {
 std::vector<redlock::Inspection> Nodes::inspect(const std::vector<std::string>& names) {
     constexpr std::size_t batch_names = 100;
     constexpr std::size_t batch_bytes = 256'000;
-    Engine& engine = engine_of(*locks_);
+    Engine& engine = engine_of(locks_);
     std::vector<redlock::Inspection> all;
     for (auto name = names.begin(); name != names.end();) {
         Rounds rounds;
@@ -140,7 +132,7 @@ std::vector<redlock::Inspection> Nodes::inspect(const std::vector<std::string>& 
 }
 
 std::vector<redlock::NodeReport> Nodes::ask(const std::vector<Request>& requests) {
-    Engine& engine = engine_of(*locks_);
+    Engine& engine = engine_of(locks_);
     Rounds rounds;
     for (std::size_t node = 0; node < size(); ++node) {
         rounds.push_back(round_of(engine, detail::question_command(requests[node])));
@@ -155,7 +147,7 @@ std::vector<redlock::NodeReport> Nodes::ask(const std::vector<Request>& requests
     return engine.reports(answers);
 }
 
-std::string_view Nodes::tag() const noexcept { return engine_of(*locks_).transport().tag(); }
+std::string_view Nodes::tag() const noexcept { return engine_of(locks_).transport().tag(); }
 
 void Nodes::validate_name(const std::string& name) const {
     if (const auto bad = detail::check_names({name}, tag())) throw std::invalid_argument{bad->message()};

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstddef>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -19,8 +18,7 @@ class Nodes {
    public:
     using Request = std::vector<std::string>;
 
-    explicit Nodes(const Settings& settings);
-    Nodes(const redlock::Endpoints& nodes, const redlock::Options& options);
+    explicit Nodes(redlock::Redlock locks);
     Nodes(const Nodes&) = delete;
     Nodes& operator=(const Nodes&) = delete;
     ~Nodes();
@@ -45,9 +43,7 @@ class Nodes {
     [[nodiscard]] std::vector<redlock::NodeReport> ask(const std::vector<Request>& requests);
 
    private:
-    void connect_to(const redlock::Endpoints& nodes, const redlock::Options& options);
-
-    std::optional<redlock::Redlock> locks_;
+    redlock::Redlock locks_;
     std::vector<Request> role_requests_;  ///< empty for a node that has denied it
     std::vector<std::string> left_out_;   ///< the reason for each node; empty if the node answers
 };

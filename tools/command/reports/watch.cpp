@@ -198,7 +198,7 @@ void print_changes(const View& view, std::map<std::string, std::string>& known) 
 int watch(const Settings& settings, const WatchSettings& how) {
     const auto interval = milliseconds_of(how.interval_s, "--interval");
     const std::string title = "   every " + seconds(interval) + "   Ctrl-C ends it";
-    Nodes nodes{settings};
+    Nodes nodes{connect(settings)};
     for (const std::string& name : how.names) nodes.validate_name(name);
     std::optional<Screen> screen;
     if (Screen::is_available()) screen.emplace();

@@ -10,6 +10,7 @@
 #include <variant>
 
 #include <redlock/detail/base/format.hpp>
+#include <redlock/detail/client/client_interface.hpp>
 #include <redlock/detail/protocol/quorum.hpp>
 #include <redlock/redlock.hpp>
 
@@ -88,7 +89,8 @@ void release(redlock::Lock& lock, const RunSettings& how, std::chrono::milliseco
         const auto longer = rest > 0ms ? lock.extend(std::max(rest, how.ttl)) : redlock::Result<void>{};
         if (!longer) notices.add("--hold is not confirmed: " + longer.error().message());
         if (!lock.owns_lock()) return;
-        redlock::detail::keep_for(lock, rest);
+        using redlock::detail::Inside;
+        Inside::client_of(lock)->keep_for(Inside::lease_of(lock), rest);
     }
     unlock(lock, notices);
 }

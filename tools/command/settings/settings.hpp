@@ -6,6 +6,7 @@
 #include <exception>
 #include <string>
 
+#include <redlock/detail/base/json.hpp>
 #include <redlock/detail/settings/durations.hpp>
 #include <redlock/detail/settings/sources.hpp>
 #include <redlock/endpoint.hpp>
@@ -34,6 +35,7 @@ struct Settings {
     [[nodiscard]] bool is_verbose() const;
 };
 
+namespace json = redlock::detail::json;
 using redlock::detail::settings::milliseconds_of;
 using redlock::detail::settings::seconds_in;
 

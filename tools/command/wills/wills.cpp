@@ -103,8 +103,8 @@ class WillFolders {
         for (const auto& [directory, locks] : folders_) {
             if (alarm != nullptr) alarm->watch(directory);
             if (is_missing(directory)) continue;  // its program has not started yet
-            const auto wills =
-                redlock::detail::execute_each_will(redlock::detail::client_of(*locks), directory, skips);
+            const auto wills = redlock::detail::execute_each_will(redlock::detail::Inside::client_of(*locks),
+                                                                  directory, skips);
             if (!wills) {
                 note(directory, wills.error());
                 continue;

@@ -52,4 +52,15 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail::json {
     return json.append("}");
 }
 
+/// Joins two objects that are not empty.
+[[nodiscard]] inline std::string merged(std::string_view first, std::string_view second) {
+    return joined({first.substr(0, first.size() - 1), ",", second.substr(1)});
+}
+
+/// An array of what text() makes.
+[[nodiscard]] inline std::string texts(std::vector<std::string> all) {
+    for (std::string& one : all) one = text(one);
+    return array(all);
+}
+
 }}}  // namespace redlock::detail::json

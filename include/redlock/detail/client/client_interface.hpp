@@ -63,6 +63,8 @@ class ClientInterface {
     [[nodiscard]] virtual LeaseFacts facts(const LeasePtr& lease) const noexcept = 0;
     [[nodiscard]] virtual std::uint64_t fencing_token(const LeasePtr& lease,
                                                       std::size_t resource) const noexcept = 0;
+    /// Replaces LockOptions::at_least by `time` from now, for a lock that no other reader shares. The keys do
+    /// not last longer than the validity. Call it right before the release.
     virtual void keep_for(const LeasePtr& lease, std::chrono::milliseconds time) noexcept = 0;
 
     // ---- the calls of a Redlock --------------------------------------------------------------------
@@ -97,6 +99,7 @@ class ClientInterface {
     [[nodiscard]] virtual std::chrono::nanoseconds remaining(const LeasePtr& lease) const noexcept = 0;
     [[nodiscard]] virtual TimePoint valid_until(const LeasePtr& lease) const noexcept = 0;
     [[nodiscard]] virtual std::stop_token lost(const LeasePtr& lease) = 0;
+    /// With `is_before_limit`, the margin applies only before renew_limit, and not in an outage.
     [[nodiscard]] virtual std::stop_token expiring(const LeasePtr& lease, std::chrono::milliseconds margin,
                                                    bool is_before_limit) = 0;
     [[nodiscard]] virtual std::vector<NodeReport> votes(const LeasePtr& lease) = 0;

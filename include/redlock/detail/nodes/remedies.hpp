@@ -74,8 +74,8 @@ inline constexpr std::string_view rewrite_remedy =
     };
     if (says(named_by_seed, tls_fault::plain_server)) {
         return "the cluster names a port without TLS: redis+cluster:// in the URI; or move all its clients "
-               "and "
-               "servers to TLS, with tls-cluster yes, which takes the cluster down until all servers have it";
+               "and servers to TLS, with tls-cluster yes, which takes the cluster down until all servers "
+               "have it";
     }
     if (says(named_by_seed, tls_fault::other_name)) {
         return joined(
@@ -103,12 +103,10 @@ inline constexpr std::string_view rewrite_remedy =
           {"correct the wall clock of this machine; or a new certificate for the server"}},
          {tls_fault::wants_certificate,
           {names.cert, " and ", names.key,
-           "; or tls-auth-clients no on the server, which then lets in "
-           "anyone without a certificate"}},
+           "; or tls-auth-clients no on the server, which then lets in anyone without a certificate"}},
          {tls_fault::refuses_certificate,
           {names.cert, " and ", names.key,
-           ": a valid certificate signed by a CA in the server's "
-           "tls-ca-cert-file"}},
+           ": a valid certificate signed by a CA in the server's tls-ca-cert-file"}},
          {tls_fault::unknown_ca, {names.ca, ": the file of the CA that signed the server's certificate"}},
          {tls_fault::own_file, {"correct that setting, or the file"}},
          {tls_fault::worked_before,
@@ -127,16 +125,14 @@ inline constexpr std::string_view rewrite_remedy =
 
 /// For sentinels that refuse the login.
 [[nodiscard]] inline std::string sentinel_login_remedy(std::string_view fault, const Wording::Login& login) {
-    const std::string no_password =
-        joined({"remove the password in ", login.password, ": the sentinels have no password"});
+    if (is_needless_password(fault))
+        return joined({"remove the password in ", login.password, ": the sentinels have no password"});
     return remedy_for(
         fault,
         {{"NOAUTH", {"give the sentinels' password in ", login.password}},
          {"WRONGPASS",
           {"correct the sentinels' user and password in ", login.both(),
            "; remove both if the sentinels have no password"}},
-         {"ERR AUTH", {no_password}},
-         {"sent AUTH", {no_password}},
          {"'auth'", {"remove the user in ", login.user, ": these sentinels have no users"}},
          {"protected mode",
           {"set a password on the sentinels, and give it in ", login.password,
