@@ -54,7 +54,8 @@ redlock::Endpoint store_from_environment() {
     const char* uri = std::getenv("ORDERS_STORE");
     if (uri == nullptr || *uri == '\0') throw std::invalid_argument{"set ORDERS_STORE to the URI of a Redis"};
     redlock::Endpoint store{uri};
-    if (store.uses_tls() || !store.seeds().empty() || !store.user().empty() || store.db() != 0)
+    const bool has_address = !store.host().empty() || !store.path().empty();
+    if (store.uses_tls() || !has_address || !store.user().empty() || store.db() != 0)
         throw std::invalid_argument{"ORDERS_STORE takes only a host or a socket, and a password"};
     return store;
 }

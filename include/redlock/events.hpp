@@ -210,7 +210,7 @@ struct UnsafeNodeEvent : NodeEvent {
     bool may_forget = false;  ///< it may lack a complete append-only file
 };
 
-/// A node's fault has begun, changed or ended. Unlike on_node_down(), it ignores a node that is only slow,
+/// A node's fault has begun, changed or ended. It ignores a node that is only slow,
 /// and a lost connection that the next connect replaces. If both states are `healthy`, the client has logged
 /// in to a server for the first time.
 struct NodeHealthEvent : NodeEvent {
@@ -247,7 +247,7 @@ struct StatusEvent : Event {
     /// What the Redlock last learned about a node. It sends no requests for this.
     struct Node {
         std::string endpoint{};  ///< its URI, without user and password
-        bool is_up = false;      ///< as reported by on_node_up() and on_node_down()
+        bool is_up = false;      ///< it has logged in, and is healthy or in quarantine
         /// The node is in quarantine if this is later than `at`. It is max() if the end is unknown.
         std::chrono::steady_clock::time_point quarantined_until{};
         /// The node's wall clock minus the local one. Empty until the node gives its time, and reset when it
@@ -294,11 +294,8 @@ class Observer {
     virtual void on_lost(const LostEvent& /*event*/) {}
     virtual void on_released(const ReleasedEvent& /*event*/) {}
 
-    /// A connection to a node has logged in, or a node that hung or refused is voting again.
+    /// These two follow on_node_health(); a node in quarantine is up. The next release removes them.
     virtual void on_node_up(const NodeEvent& /*event*/) {}
-    /// A node has no connection, or has refused an attempt or an extension, or has not answered one in time.
-    /// The time allowed is node_timeout, or more for a distant node. For a node without a connection, the
-    /// event is repeated if the reason changes.
     virtual void on_node_down(const NodeEvent& /*event*/) {}
     virtual void on_node_quarantined(const QuarantinedEvent& /*event*/) {}
     virtual void on_clock_jumped(const ClockJumpedEvent& /*event*/) {}

@@ -61,7 +61,7 @@ class SettingEntries {
 
 }  // namespace detail
 
-/// The same as `Options{}`.
+/// The same as `Options{}`. The next release removes it.
 [[nodiscard]] inline Options production_options() { return {}; }
 
 /// The nodes and the options of a Redlock: pass it to the constructor. You may change any field first.

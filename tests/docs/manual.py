@@ -41,7 +41,7 @@ LISTS = (
     ("options.md", "options.hpp", "struct LockOptions {", FIELD),
     ("options.md", "leader.hpp", "struct LeaderOptions {", FIELD),
     ("findings.md", "check.hpp", "enum class Code ", r"^ +(\w+),"),
-    ("events.md", "events.hpp", "class Observer {", r"virtual void (on_\w+)"),
+    ("events.md", "events.hpp", "class Observer {", r"virtual void (on_(?!node_up|node_down|patience)\w+)"),
 )
 
 
