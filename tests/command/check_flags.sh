@@ -62,7 +62,7 @@ is_queued() { [[ $(at_nodes exists '{old}:queue') == *1* ]]; }
 await 'the waiter does not use --queue-suffix' is_queued
 kill "$!"
 
-expect 125 "--queue-suffix is 'a', .* --fence-suffix" --fence-suffix a --queue-suffix a inspect x
+expect 125 '--queue-suffix must be different from --fence-suffix' --fence-suffix a --queue-suffix a inspect x
 expect 125 '--connect-timeout is 0 ms' --connect-timeout 0 inspect x
 expect 125 '--quarantine is ' --quarantine 400d inspect x
 expect 125 "--ca is '$directory/node_timeout'|without OpenSSL" --nodes VALKEYS://a.invalid --ca "$directory/node_timeout" inspect x

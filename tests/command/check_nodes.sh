@@ -36,9 +36,12 @@ done
 REDLOCK_NODES=$a,, expect 125 'empty entry' inspect x
 finds_all "--nodes=[$a,$b,$c]"
 for encoding in UTF-16LE UTF-16BE; do
-    for bom in '' '\xef\xbb\xbf'; do
-        finds_all --nodes-file <(printf %b "$bom# 東京\r\n$a\r\n$b\r\n$c" | iconv -f UTF-8 -t $encoding)
-    done
+    finds_all --nodes-file <(printf %b "\xef\xbb\xbf# 東京\r\n$a\r\n$b\r\n$c" | iconv -f UTF-8 -t $encoding)
+    expect 125 'UTF-16 with a byte-order mark' --nodes-file <(echo "$a" | iconv -f UTF-8 -t $encoding) inspect x
+done
+
+for broken in '\xff\xfea\0b' '\xff\xfe\0\xd8a\0'; do
+    expect 125 'not valid UTF-16' --nodes-file <(printf %b "$broken") inspect x
 done
 
 # refuses <line> <cause> <text>. The invalid timeout keeps a misread list from being connected to.

@@ -75,15 +75,22 @@ require() { admin config set requirepass "$1" >/dev/null; }
 logs_in() { expect 0 '^b: available' "$@" inspect b; }
 
 require $secret
-for form in "$secret\n" "\xef\xbb\xbf$secret\r\n" "\"$secret\"\n" "'$secret'" " $secret " "REDLOCK_PASSWORD=$secret" \
+for form in "$secret" "$secret\n" "\xef\xbb\xbf$secret\r\n" "REDLOCK_PASSWORD=$secret" \
     "# secrets\nOTHER=1\nexport REDLOCK_PASSWORD=\"$secret\" # new\nMORE=2\n" "$secret\nREDLOCK_PASSWORD=old\n"; do
-    printf -v text %b "$form"
-    printf %s "$text" >"$file"
+    printf %b "$form" >"$file"
+    logs_in --password-file "$file"
+done
+for end in $'\n' $'\r\n' $'\r'; do REDLOCK_PASSWORD=$secret$end logs_in; done
+
+# Quotes and spaces belong to the password.
+for text in "\"$secret\"" " $secret " '#a=b' 'YQ==' ' '; do
+    require "$text"
+    printf '%s\n' "$text" >"$file"
     logs_in --password-file "$file"
     REDLOCK_PASSWORD=$text logs_in
 done
 [[ -z $(admin acl log) ]] || fail "a wrong password was sent: $(admin acl log)"
-for user in $'admin\n' '"admin"' $'\xef\xbb\xbfadmin\r\n' REDLOCK_USER=admin; do
+for user in $'admin\n' '"admin"' $'\xef\xbb\xbfadmin\r\n'; do
     REDLOCK_USER=$user REDLOCK_PASSWORD=admin logs_in
 done
 printf 'REDLOCK_NODES=%s\nREDLOCK_USER=admin\nREDLOCK_PASSWORD=admin\n' "$REDLOCK_NODES" >"$file"
@@ -98,16 +105,6 @@ for encoding in UTF-16LE UTF-16BE; do
     [[ $rest == 'rest\n' ]] || fail "the job read '$rest'"
 done
 
-# The same characters may really belong to the password.
-for text in "\"$secret\"" "$secret " "REDLOCK_PASSWORD=$secret" $'\xef\xbb\xbf'$secret $'\xff\xfeabc' $'a\rb' '#a=b' ' '; do
-    require "$text"
-    printf '%s\n' "$text" >"$file"
-    logs_in --password-file "$file"
-    REDLOCK_PASSWORD=$text logs_in
-done
-require $secret$'\n'
-REDLOCK_PASSWORD=$secret$'\n' logs_in
-
 # explains <status> <pattern> <content of the file>
 explains() {
     printf %b "$3" >"$file"
@@ -115,7 +112,11 @@ explains() {
     if grep -q $secret "$directory/out"; then fail 'the password is shown'; fi
 }
 require another
-explains 2 '1: .*quotes or spaces' "'$secret'"
+for text in "'$secret'" "$secret " "“$secret”"; do
+    echo "$text" >"$file"
+    expect 2 'quotes or spaces' --password-file "$file" check
+    REDLOCK_PASSWORD=$text expect 125 'quotes or spaces' run -n b true
+done
 explains 2 '1: the line is empty' "\n$secret"
 explains 2 '1: .*alone on this line' "Password\n$secret"
 explains 2 '1: the whole line' "REDIS_PASSWORD=$secret"

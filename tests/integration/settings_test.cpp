@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "integration/fixture.hpp"
+#include "redlock/detail/nodes/remedies.hpp"
 #include "redlock/production.hpp"
 #include "support/fake_node.hpp"
 #include "support/sentinel_setup.hpp"
@@ -227,7 +228,59 @@ TEST_F(GivenSettings, failures_and_findings_name_the_variable_and_keep_a_name) {
                                      testing::Not(testing::HasSubstr("Options::restart_quarantine"))));
     EXPECT_THAT(locks.try_lock("Options::fence_ttl", 10s).error().message(),
                 testing::AllOf(testing::HasSubstr("'Options::fence_ttl'"),
-                               testing::HasSubstr("a shorter REDLOCK_FENCE_TTL")));
+                               testing::HasSubstr("a shorter time in REDLOCK_FENCE_TTL")));
+}
+
+TEST_F(GivenSettings, a_password_is_tried_once_as_it_is_written) {
+    RedisServer server{{.password = "secret"}};
+    const auto failure_with = [&](const std::string& password) {
+        const Variables variables{
+            {{"REDLOCK_NODES", server.uri()}, {"REDLOCK_PASSWORD", password}, {"REDLOCK_QUARANTINE", "0"}}};
+        Settings settings = Settings::from_environment();
+        settings.options.observer = nullptr;
+        Redlock locks{settings};
+        const auto lock = locks.try_lock("name", 10s);
+        return lock ? "" : lock.error().message();
+    };
+    for (const char* password : {"'secret'", "\"secret\"", " secret", "secret \n", "secret\n\n"})
+        EXPECT_THAT(failure_with(password), testing::HasSubstr("quotes or spaces")) << password;
+    EXPECT_THAT(failure_with("wrong"),
+                testing::AllOf(testing::HasSubstr("WRONGPASS"), testing::Not(testing::HasSubstr("quotes"))));
+    server.query({"CONFIG", "SET", "requirepass", "'quoted' "});
+    server.query({"ACL", "LOG", "RESET"});
+    for (const char* password : {"'quoted' ", "'quoted' \n", "'quoted' \r\n"})
+        EXPECT_EQ(failure_with(password), "");
+    EXPECT_THAT(server.query({"ACL", "LOG"}).elements, testing::IsEmpty());
+}
+
+TEST_F(GivenSettings, no_remedy_names_an_option_or_a_uri_in_place_of_a_setting) {
+    const Settings settings = Settings::from({{"host", "a"}, {"environment", "no"}});
+    using detail::Cause;
+    namespace tls = detail::tls_fault;
+    std::vector<detail::Fault> faults{detail::not_a_master,
+                                      detail::a_sentinel,
+                                      {Vote::unreachable, "refused"},
+                                      {Vote::unreachable, tls::silent_end}};
+    for (const std::string_view text :
+         {"NOAUTH", "WRONGPASS", "ERR AUTH", "ERR 'auth'", "DENIED protected mode", "ERR DB index",
+          "NOPERM select", "ERR SELECT", "OOM ", "READONLY ", "?"})
+        faults.push_back({Vote::refused, text});
+    for (const std::string_view text : {tls::other_name,
+                                        tls::wants_certificate,
+                                        tls::refuses_certificate,
+                                        tls::unknown_ca,
+                                        tls::closed_in_handshake,
+                                        tls::plain_server,
+                                        tls::plain_client,
+                                        tls::own_file,
+                                        {}})
+        faults.push_back({Vote::refused, text, Cause::tls});
+    for (const detail::Fault& fault : faults) {
+        EXPECT_THAT(detail::connection_remedy(fault, "redis://a:6379", *settings.options.wording),
+                    testing::AllOf(testing::HasSubstr("setting"),
+                                   testing::Not(testing::ContainsRegex("Options::|the URI|REDLOCK_"))))
+            << fault.text;
+    }
 }
 
 TEST(SentinelPassword, comes_from_its_variable_or_file_unless_the_uri_has_one) {
@@ -246,13 +299,13 @@ TEST(SentinelPassword, comes_from_its_variable_or_file_unless_the_uri_has_one) {
     };
     EXPECT_EQ(fault_with({}), "give the sentinels' password in REDLOCK_SENTINEL_PASSWORD");
     EXPECT_EQ(fault_with({{"REDLOCK_SENTINEL_PASSWORD", "hunter1"}}), "");
-    EXPECT_EQ(fault_with({{"REDLOCK_SENTINEL_PASSWORD", "'hunter1'\r"}}), "");
+    EXPECT_EQ(fault_with({{"REDLOCK_SENTINEL_PASSWORD", "hunter1\r\n"}}), "");
     EXPECT_EQ(fault_with({{"REDLOCK_SENTINEL_PASSWORD", "wrong"},
                           {"REDLOCK_NODES", uri + "?sentinel_password=hunter1"}}),
               "");
     EXPECT_THAT(fault_with({{"REDLOCK_SENTINEL_PASSWORD", "hunter1"},
                             {"REDLOCK_NODES", uri + "?sentinel_password=wrong"}}),
-                testing::HasSubstr("sentinel_password in the URI;"));
+                testing::HasSubstr("password in the URI;"));
     const std::string other =
         "redis+sentinel://" + setup.sentinel(1).place() + "/main?sentinel_password=wrong";
     EXPECT_THAT(fault_with({{"REDLOCK_SENTINEL_PASSWORD", "hunter1"}, {"REDLOCK_NODES", other + "," + uri}}),

@@ -6,9 +6,12 @@
 
 #include <atomic>
 #include <cerrno>
+#include <fstream>
+#include <string>
 #include <system_error>
 
 #include "integration/fixture.hpp"
+#include "redlock/production.hpp"
 #include "support/sanitizers.hpp"
 
 // Sanitizers replace pthread_create themselves.
@@ -66,6 +69,21 @@ TEST(Shortage, R13_nothing_is_locked_that_could_not_be_renewed) {
     auto lock = locks.lock("name", {.ttl = 60s, .wait = 10s, .renew = true});
     ASSERT_TRUE(lock);
     EXPECT_FALSE(lock->lost().stop_requested());
+}
+
+TEST(Shortage, a_login_with_a_password_from_the_settings_needs_no_thread) {
+    RedisServer server{{.password = "secret"}};
+    const TemporaryDirectory files;
+    std::ofstream{files.file("password")} << "secret\n";
+    for (const auto& [name, value] : {std::pair<std::string, std::string>{"password", "secret"},
+                                      {"password_file", files.file("password")}}) {
+        Redlock locks{Settings::from({{"host", server.socket_path()}, {name, value}, {"quarantine", "0"}})};
+        const Shortage shortage;
+        auto lock = locks.lock(name, {.ttl = 30s, .wait = 1s});
+        ASSERT_TRUE(got(lock)) << name;
+        ASSERT_GT(server.query({"CLIENT", "KILL", "TYPE", "normal"}).number(), 0);
+        EXPECT_TRUE(eventually(patience, [&] { return lock->extend(30s).has_value(); })) << name;
+    }
 }
 
 }  // namespace

@@ -2,8 +2,10 @@
 // Tests node URIs: valid ones, malformed ones, and the parts that must never be shown.
 #include <gtest/gtest.h>
 
+#include <ctime>
 #include <stdexcept>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "redlock/endpoint.hpp"
@@ -312,8 +314,8 @@ TEST(Endpoint, a_password_with_a_comma_is_not_leaked_from_a_list) {
         EXPECT_EQ(complaint.find("ter2"), std::string::npos) << complaint;
     }
     const std::string complaint = complaint_about_list("redis://alice:1,ter2@h,redis://b");
-    EXPECT_NE(complaint.find("redlock: node 2 of 3: bad URI '***@h': "), std::string::npos) << complaint;
-    EXPECT_NE(complaint.find("write a comma within a URI as %2C"), std::string::npos) << complaint;
+    EXPECT_NE(complaint.find("write a comma as %2C"), std::string::npos) << complaint;
+    EXPECT_TRUE(complaint_about_list("redis://a,redis://b:x").starts_with("redlock: node 2: bad URI"));
     EXPECT_NE(complaint_about_list(std::vector{"redis://a", "redis://b:x"}).find("node 2 of 2: "),
               std::string::npos);
     try {
@@ -328,7 +330,7 @@ TEST(Endpoint, a_password_with_a_comma_is_not_leaked_from_a_list) {
 
 // If the last URI has a login, everything before it could be mistaken for credentials, and two nodes for one.
 TEST(Endpoint, a_list_with_other_separators_is_refused_and_the_error_suggests_commas) {
-    for (const char* separator : {";", " ", "; ", "\n", "\t", "|", " | ", "+", "&", ""}) {
+    for (const char* separator : {"|", "+", "&", ""}) {
         for (const std::string first : {"redis://a", "redis://u:hunter2@a", "redis://a:1", "redis://a/1",
                                         "unix:///a", "unix://u:hunter2@/a", "redis://[::1]"}) {
             for (const char* second :
@@ -380,7 +382,62 @@ TEST(Endpoints, ignore_line_ends_around_a_uri) {
             EXPECT_EQ(nodes.list()[1].master_name(), "master");
         }
         EXPECT_THROW(static_cast<void>(Endpoints(end)), std::invalid_argument);
-        EXPECT_THROW(static_cast<void>(Endpoints(first)), std::invalid_argument);
+        EXPECT_THROW(static_cast<void>(Endpoints(first + ",")), std::invalid_argument);
+    }
+}
+
+std::string shown(const Endpoints& nodes) {
+    std::string text;
+    for (const Endpoint& node : nodes.list()) text += node.display() + " ";
+    return text;
+}
+
+TEST(Endpoints, read_every_form_that_the_settings_read) {
+    for (const char* list :
+         {"redis://a:1,redis://b:2", "redis://a:1 redis://b:2", "redis://:x;y@a:1;redis://:z@b:2", "a:1,b:2",
+          "a:1 b:2", "a:1;b:2", "\uFEFF# nodes\r\na:1\r\nb:2\r\n", R"(["a:1", "b:2"])",
+          "nodes:\n  - a:1\n  - b:2", "A=1\nREDLOCK_NODES='a:1,b:2'"}) {
+        EXPECT_EQ(shown(list), "redis://a:1 redis://b:2 ") << list;
+        EXPECT_EQ(shown(Endpoints{list}), "redis://a:1 redis://b:2 ") << "in braces: " << list;
+    }
+    EXPECT_THROW(shown("rediss://a:1,b:2"), std::invalid_argument) << "the second would lack TLS";
+}
+
+TEST(Endpoints, keep_the_punctuation_of_a_password) {
+    EXPECT_EQ(Endpoints{"redis://:a,b@h"}.list().front().password(), "a,b");
+    EXPECT_EQ(Endpoints("redis://:'a;\"[$]}@h").list().front().password(), "'a;\"[$]}");
+    for (const std::string rest : {"", ",redis://b"}) {
+        const Endpoints nodes = "redis+sentinel://a/m?sentinel_password=x;" + rest;
+        EXPECT_EQ(nodes.list().front().sentinel_password(), "x;");
+    }
+}
+
+// With a pass over the rest for each token, each of these takes from seconds to hours.
+TEST(Endpoints, read_a_megabyte_in_linear_time) {
+    constexpr std::size_t size = 1'000'000;
+    const auto numbered = [](const std::string& before, std::size_t count, const std::string& after) {
+        std::string text;
+        for (std::size_t i = 0; i < count; ++i) text.append(before).append(std::to_string(i)).append(after);
+        return text;
+    };
+    const auto time_of = [](const std::string& list) {
+        const std::clock_t began = std::clock();
+        try {
+            EXPECT_FALSE(Endpoints(list).list().empty());
+        } catch (const std::invalid_argument& error) {
+            EXPECT_FALSE(std::string_view{error.what()}.contains("1 MiB"));
+        }
+        return std::clock() - began;
+    };
+    const std::clock_t limit = 50 * time_of("a:1" + std::string(size, ' '));
+    for (const std::string& list :
+         {numbered("h", 1000, ":1,") + std::string(size, ' '),
+          numbered("h", 999, ":1;") + std::string(size, 'x'),
+          numbered("redis://h", 999, ";") + std::string(size, 'x'),
+          "{redis+cluster://a/" + std::string(size, '}'),
+          "redis+sentinel://" + numbered("h", 130'000, ",") + "h/m", numbered("[] # redis://", 50'000, "\n"),
+          numbered("A", 100'000, "=\"\n")}) {
+        EXPECT_LT(time_of(list), limit) << list.substr(0, 40);
     }
 }
 
