@@ -110,8 +110,7 @@ constexpr std::string_view padding = " \t\r\n";
 /// Returns true if a comma after `item` separates seeds and so belongs to the same URI.
 [[nodiscard]] bool is_among_seeds(std::string_view item) {
     item.remove_prefix(std::min(item.find_first_not_of(padding), item.size()));
-    std::string lower{item.substr(0, 20)};
-    detail::to_lower(lower);
+    const std::string lower = detail::lower_case(item.substr(0, 20));
     for (const std::string_view scheme :
          {"redis+sentinel://", "rediss+sentinel://", "valkey+sentinel://", "valkeys+sentinel://",
           "redis+cluster://", "rediss+cluster://", "valkey+cluster://", "valkeys+cluster://"}) {

@@ -233,34 +233,35 @@ TEST_F(GivenSettings, failures_and_findings_name_the_variable_and_keep_a_name) {
 
 TEST_F(GivenSettings, a_password_is_tried_once_as_it_is_written) {
     RedisServer server{{.password = "secret"}};
-    const auto failure_with = [&](const std::string& password) {
+    const auto failure_with = [&](const std::string& given) {
         const Variables variables{
-            {{"REDLOCK_NODES", server.uri()}, {"REDLOCK_PASSWORD", password}, {"REDLOCK_QUARANTINE", "0"}}};
+            {{"REDLOCK_NODES", server.uri()}, {"REDLOCK_PASSWORD", given}, {"REDLOCK_QUARANTINE", "0"}}};
         Settings settings = Settings::from_environment();
         settings.options.observer = nullptr;
         Redlock locks{settings};
         const auto lock = locks.try_lock("name", 10s);
         return lock ? "" : lock.error().message();
     };
-    for (const char* password : {"'secret'", "\"secret\"", " secret", "secret \n", "secret\n\n"})
-        EXPECT_THAT(failure_with(password), testing::HasSubstr("quotes or spaces")) << password;
+    for (const char* given : {"'secret'", "\"secret\"", " secret", "secret \n", "secret\n\n"})
+        EXPECT_THAT(failure_with(given), testing::HasSubstr("quotes or spaces")) << given;
     EXPECT_THAT(failure_with("wrong"),
                 testing::AllOf(testing::HasSubstr("WRONGPASS"), testing::Not(testing::HasSubstr("quotes"))));
     server.query({"CONFIG", "SET", "requirepass", "'quoted' "});
     server.query({"ACL", "LOG", "RESET"});
-    for (const char* password : {"'quoted' ", "'quoted' \n", "'quoted' \r\n"})
-        EXPECT_EQ(failure_with(password), "");
+    for (const char* given : {"'quoted' ", "'quoted' \n", "'quoted' \r\n"})
+        EXPECT_EQ(failure_with(given), "");
     EXPECT_THAT(server.query({"ACL", "LOG"}).elements, testing::IsEmpty());
 }
 
 TEST_F(GivenSettings, no_remedy_names_an_option_or_a_uri_in_place_of_a_setting) {
     const Settings settings = Settings::from({{"host", "a"}, {"environment", "no"}});
-    using detail::Cause;
-    namespace tls = detail::tls_fault;
-    std::vector<detail::Fault> faults{detail::not_a_master,
-                                      detail::a_sentinel,
-                                      {Vote::unreachable, "refused"},
-                                      {Vote::unreachable, tls::silent_end}};
+    namespace library = redlock::detail;
+    using library::Cause;
+    namespace tls = library::tls_fault;
+    std::vector<library::Fault> faults{library::not_a_master,
+                                       library::a_sentinel,
+                                       {Vote::unreachable, "refused"},
+                                       {Vote::unreachable, tls::silent_end}};
     for (const std::string_view text :
          {"NOAUTH", "WRONGPASS", "ERR AUTH", "ERR 'auth'", "DENIED protected mode", "ERR DB index",
           "NOPERM select", "ERR SELECT", "OOM ", "READONLY ", "?"})
@@ -275,8 +276,8 @@ TEST_F(GivenSettings, no_remedy_names_an_option_or_a_uri_in_place_of_a_setting) 
                                         tls::own_file,
                                         {}})
         faults.push_back({Vote::refused, text, Cause::tls});
-    for (const detail::Fault& fault : faults) {
-        EXPECT_THAT(detail::connection_remedy(fault, "redis://a:6379", *settings.options.wording),
+    for (const library::Fault& fault : faults) {
+        EXPECT_THAT(library::connection_remedy(fault, "redis://a:6379", *settings.options.wording),
                     testing::AllOf(testing::HasSubstr("setting"),
                                    testing::Not(testing::ContainsRegex("Options::|the URI|REDLOCK_"))))
             << fault.text;
