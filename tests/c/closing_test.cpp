@@ -189,7 +189,7 @@ TEST(CLog, standard_error_gets_the_lines_only_without_a_log_function) {
     {
         cxx11::Client with{{}, Lines::add, &lines};
         EXPECT_THAT(with.acquire("a", 60s), Is(REDLOCK_LOGIN_REFUSED, ""));
-        EXPECT_THAT(lines.first_with("a node refused the login"), HasSubstr("REDLOCK_PASSWORD is ignored"));
+        EXPECT_THAT(lines.first_with("WRONGPASS"), HasSubstr("REDLOCK_PASSWORD is ignored"));
     }
     EXPECT_THAT(standard_error.lines(), ::testing::IsEmpty());
     cxx11::Client without;

@@ -23,8 +23,8 @@ sets_the_life_of_a_counter() {
 
 is_the_remedy_for_a_full_node() {
     query node1 config set maxmemory 1 >/dev/null
-    expect 125 'a shorter --fence-ttl' "${patient[@]}" run -n a -- true
-    expect 2 'a shorter --fence-ttl' "${patient[@]}" check
+    expect 125 'lower --fence-ttl' "${patient[@]}" run -n a -- true
+    expect 2 'lower --fence-ttl' "${patient[@]}" check
     query node1 config set maxmemory 0 >/dev/null
 }
 

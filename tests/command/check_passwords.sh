@@ -83,7 +83,7 @@ done
 for end in $'\n' $'\r\n' $'\r'; do REDLOCK_PASSWORD=$secret$end logs_in; done
 
 # Quotes and spaces belong to the password.
-for text in "\"$secret\"" " $secret " '#a=b' 'YQ==' ' '; do
+for text in "\"$secret\"" " $secret " '#a=b' 'YQ=='; do
     require "$text"
     printf '%s\n' "$text" >"$file"
     logs_in --password-file "$file"

@@ -27,7 +27,7 @@ run_waits_for_a_new_server_whatever_its_flags() {
         # shellcheck disable=SC2086  # several words
         expect 0 '^ran$' --quarantine 1s run $flags job echo ran
         (($(now_ms) - began >= 1000)) || fail "run $flags has not waited"
-        said 'does not vote: it is new, .* its quarantine lasts [0-9.]+ s more; .* set REDLOCK_QUARANTINE=0$'
+        said 'does not vote: it is new, .* its quarantine lasts [0-9.]+ s more; .* set --quarantine 0$'
         never_said 'cannot lock|no lock can be granted'
     done
     expect 0 '' --quarantine 1s run -n job true

@@ -47,7 +47,7 @@ route=(--nodes "redis+sentinel://127.0.0.1:$sentinel/main")
 expect 2 'password in --sentinel-password-file or REDLOCK_SENTINEL_PASSWORD$' "${route[@]}" check
 expect 0 '' "${route[@]}" --sentinel-user default --sentinel-password-file "$directory/of-sentinel" list
 REDLOCK_SENTINEL_PASSWORD_FILE=$directory/of-sentinel expect 0 '' "${route[@]}" list
-REDLOCK_SENTINEL_PASSWORD=mistyped expect 2 'correct --sentinel-user and REDLOCK_SENTINEL_PASSWORD;' "${route[@]}" check
+REDLOCK_SENTINEL_PASSWORD=mistyped expect 2 'password in --sentinel-user and REDLOCK_SENTINEL_PASSWORD;' "${route[@]}" check
 never_said mistyped
 REDLOCK_SENTINEL_PASSWORD=mistyped expect 0 '' --nodes "${route[1]}?sentinel_password=of%20sentinel" list
 REDLOCK_SENTINEL_PASSWORD='of sentinel' expect 0 '^REDLOCK_NAME=b$' "${route[@]}" run b env

@@ -48,7 +48,7 @@ flag_may_have_a_variable_as_its_partner() {
     local -x REDLOCK_NODES=rediss://127.0.0.1:1
     touch "$directory/key.pem"
     REDLOCK_KEY=$directory/key.pem expect 125 "^redlock: --cert is '|without OpenSSL" --cert "$directory/none.pem" list
-    expect 125 'but REDLOCK_KEY is not set|without OpenSSL' --cert "$directory/key.pem" list
+    expect 125 'but --key is not set|without OpenSSL' --cert "$directory/key.pem" list
     expect 125 '--key is for nodes with rediss://' --nodes 127.0.0.1:1 --key "$directory/key.pem" list
 }
 

@@ -315,7 +315,7 @@ TEST(Check, A_sentinel_that_has_no_password_or_is_full_gets_its_own_remedy) {
         return found(check_of({sentinel_uri({open.place()}) + query}, options), Code::login_refused, 0)
             .remedy;
     };
-    EXPECT_THAT(remedy("?sentinel_password=s3cret"), HasSubstr("remove sentinel_password"));
+    EXPECT_THAT(remedy("?sentinel_password=s3cret"), HasSubstr("remove the password in the URI (sentinel_"));
     EXPECT_THAT(remedy("?sentinel_user=alice&sentinel_password=s3cret"), HasSubstr("remove both"));
     std::vector<FileDescriptor> crowd(16);
     for (FileDescriptor& one : crowd) one = connect_to(Address::loopback(open.port()));

@@ -22,7 +22,7 @@ class FullMemory : public ::testing::Test {
 
     static void fill(RedisServer& node) { node.query({"CONFIG", "SET", "maxmemory", "1"}); }
 
-    static constexpr const char* remedy = "a shorter Options::fence_ttl";
+    static constexpr const char* remedy = "lower Options::fence_ttl";
     Cluster cluster_{3};
     Options options_;
 };

@@ -257,16 +257,6 @@ TEST_F(Production, follows_a_rotated_password_and_outlives_its_file) {
     EXPECT_TRUE(can_lock(settings));
 }
 
-TEST_F(Production, lets_the_node_decide_whether_a_newline_belongs_to_the_password) {
-    RedisServer server;
-    const Settings settings =
-        settings_with({{"REDLOCK_NODES", server.uri()}, {"REDLOCK_PASSWORD", "secret\n"}});
-    for (const char* password : {"secret", "secret\n"}) {
-        server.query({"CONFIG", "SET", "requirepass", password});
-        EXPECT_TRUE(can_lock(settings));
-    }
-}
-
 // The destructor of a global Redlock may have to log in again, for its last release.
 TEST_F(Production, supplies_a_password_during_the_exit) {
     GTEST_FLAG_SET(death_test_style, "threadsafe");

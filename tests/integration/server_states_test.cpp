@@ -96,8 +96,8 @@ TEST_F(ServerState, timeout_does_not_end_the_wait_for_a_notice) {
 }
 
 TEST_F(ServerState, maxclients_is_reported_as_the_reason_and_the_node_recovers) {
+    configure("maxclients", "1");  // first, or the client might reconnect in between
     node().query({"CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"});
-    configure("maxclients", "1");
     EXPECT_TRUE(is_refused_with("ERR max number of clients reached"));
     expect_failure_alone("refused (ERR max number of clients reached)");
     configure("maxclients", "1000");

@@ -228,7 +228,7 @@ TEST_F(GivenSettings, failures_and_findings_name_the_variable_and_keep_a_name) {
                                      testing::Not(testing::HasSubstr("Options::restart_quarantine"))));
     EXPECT_THAT(locks.try_lock("Options::fence_ttl", 10s).error().message(),
                 testing::AllOf(testing::HasSubstr("'Options::fence_ttl'"),
-                               testing::HasSubstr("a shorter time in REDLOCK_FENCE_TTL")));
+                               testing::HasSubstr("lower REDLOCK_FENCE_TTL")));
 }
 
 TEST_F(GivenSettings, a_password_is_tried_once_as_it_is_written) {

@@ -31,7 +31,7 @@ TEST_F(CFork, a_child_gets_errors_and_disturbs_no_lock_or_wait_of_its_parent) {
     EXPECT_TRUE(has_waiter("a"));
 
     const ChildEnd end = run_in_child([&] {
-        const char* const words = "opened before a fork; open a new one";
+        const char* const words = "the client was made before a fork; make a new one";
         locks.shutdown();
         if (!says(locks.acquire("b", 60s, 1s), REDLOCK_INVALID_ARGUMENT, words)) return 1;
         if (!says(rival.acquire("b", 60s, 1s), REDLOCK_INVALID_ARGUMENT, words)) return 2;

@@ -75,10 +75,11 @@ TEST_F(CheckedTls, A_check_during_the_backoff_names_the_same_cause) {
 TEST_F(CheckedTls, Our_certificate) {
     RedisServer server{with_tls(true)};
     EXPECT_THAT(advice(server.tls_uri(), tls()),
-                StartsWith("tls_failed: TlsOptions::cert_file and key_file; or"));
+                StartsWith("tls_failed: TlsOptions::cert_file and TlsOptions::key_file; or"));
     write("client", CertificateAuthority::self_signed());
-    EXPECT_THAT(advice(server.tls_uri(), openssl_tls(mutual())),
-                StartsWith("tls_failed: TlsOptions::cert_file and key_file: a valid certificate"));
+    EXPECT_THAT(
+        advice(server.tls_uri(), openssl_tls(mutual())),
+        StartsWith("tls_failed: TlsOptions::cert_file and TlsOptions::key_file: a valid certificate"));
 }
 
 TEST_F(CheckedTls, A_server_without_tls) {

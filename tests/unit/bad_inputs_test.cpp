@@ -151,8 +151,8 @@ Section uris() {
 Section lists() {
     return {
         "The list of nodes",
-        {nodes(""), nodes(","), nodes("redis://a,"), nodes("redis://a,,redis://b"), nodes("redis://a,b"),
-         nodes("redis://a redis://b"), nodes("redis://a,redis://a:6379"), nodes("redis://a/1,redis://a/2"),
+        {nodes(""), nodes(","), nodes("redis://a,,"), nodes("redis://a,,redis://b"), nodes("redis://a,b"),
+         nodes("redis://a|redis://b"), nodes("redis://a,redis://a:6379"), nodes("redis://a/1,redis://a/2"),
          nodes("redis://a,redis://A."), nodes("redis://:hun,ter2@a,redis://b"),
          nodes("redis://a:6380,rediss://a:6380"), nodes("redis+sentinel://s1,redis://b"),
          nodes("redis+sentinel://s1,s2/orders,redis+sentinel://s2,s3/orders"),

@@ -126,9 +126,10 @@ TEST(Construction, the_second_brace_list_is_the_options) {
 
 TEST(Construction, N_0_is_refused) {
     EXPECT_NE(complaint([] { Redlock locks{Names{}}; }).find("empty"), std::string::npos);
-    EXPECT_NE(complaint([] { Redlock locks{""}; }).find("empty"), std::string::npos);
-    for (const char* uris : {",", "redis://a,", ",redis://a", "redis://a,,redis://b", " "}) {
-        EXPECT_NE(complaint([&] { Redlock locks{uris}; }).find("an empty URI"), std::string::npos) << uris;
+    for (const char* uris : {"", " "})
+        EXPECT_NE(complaint([&] { Redlock locks{uris}; }).find("names no nodes"), std::string::npos);
+    for (const char* uris : {",", "redis://a,,", ",redis://a", "redis://a,,redis://b"}) {
+        EXPECT_NE(complaint([&] { Redlock locks{uris}; }).find("an empty entry"), std::string::npos) << uris;
     }
 }
 
@@ -139,7 +140,8 @@ TEST(Construction, the_same_node_twice_is_refused_and_named) {
     EXPECT_EQ(message.find("hunter2"), std::string::npos);
     EXPECT_NE(complaint([] { Redlock locks{"unix:///a,unix:///a?db=1"}; }), "");
     EXPECT_NE(complaint([] { Redlock locks{"redis://a,redis://b,redis://a"}; }), "");
-    EXPECT_NE(complaint([] { Redlock locks{"redis://a\nb"}; }).find("'redis://***': "), std::string::npos);
+    EXPECT_NE(complaint([] { Redlock locks{"redis://a\nb"}; }).find("line 2: expected a URI"),
+              std::string::npos);
 }
 
 TEST(Construction, a_bad_uri_or_option_is_refused_by_name) {

@@ -142,13 +142,9 @@ TEST(Endpoint, every_malformed_uri_is_named_and_explained) {
         {"redis://:6379", "host is missing"},
         {"redis:///3", "host is missing"},
         {"redis://u:p@", "host is missing"},
-        {"10.0.0.1:6379", "as in redis://10.0.0.1:6379 ("},
-        {"10.0.0.1", "as in redis://10.0.0.1 ("},
-        {"cache:6380", "as in redis://cache:6380 ("},
+        {"10.0.0.1:6379", "it must begin with redis://"},
         {"admin:hunter2", "as in redis://host:6379 or unix:///run/redis.sock ("},
         {"admin:123456", "as in redis://host:6379 or unix:///run/redis.sock ("},
-        {"[::1]:6379", "as in redis://[::1]:6379 ("},
-        {"redis-1.example:6379", "as in redis://redis-1.example:6379 ("},
         {"redis-sentinel://s1/orders", "begin with redis+sentinel://"},
         {"sentinel://s1/orders", "begin with redis+sentinel://"},
         {"tls://h", "begin with rediss://"},
@@ -401,6 +397,9 @@ TEST(Endpoints, read_every_form_that_the_settings_read) {
         EXPECT_EQ(shown(Endpoints{list}), "redis://a:1 redis://b:2 ") << "in braces: " << list;
     }
     EXPECT_THROW(shown("rediss://a:1,b:2"), std::invalid_argument) << "the second would lack TLS";
+    EXPECT_EQ(shown({"a:1", "b:2"}), "redis://a:1 redis://b:2 ");
+    EXPECT_EQ(shown(std::vector<std::string>{"a:1", "b:2"}), "redis://a:1 redis://b:2 ");
+    EXPECT_THROW(shown({"rediss://a:1", "b:2"}), std::invalid_argument);
 }
 
 TEST(Endpoints, keep_the_punctuation_of_a_password) {

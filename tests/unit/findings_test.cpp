@@ -511,14 +511,14 @@ TEST(CheckTexts, are_printable_and_escaped) {
         {Severity::error, Code::writes_refused, 1, "redis://b", "a\xff\"b\n", "because", "this"});
     EXPECT_EQ(to_json(report),
               R"({"fit":false,"worst":"error","nodes":[{"endpoint":"redis://a","has_answered":true,)"
-              R"("product":"Redis","version":"7\"\\\\x01\\x0a","latency_us":1234,"clock_offset_us":-5,)"
+              R"("product":"Redis","version":"7\"\\\u0001\u000a","latency_us":1234,"clock_offset_us":-5,)"
               R"("clock_jump_us":null,)"
               R"("master":null,"epoch":null,"slot":null,"quarantine_us":0,"whole_quarantine_us":0},)"
               R"({"endpoint":"redis://b","has_answered":false,"product":"",)"
               R"("version":"","latency_us":null,"clock_offset_us":null,"clock_jump_us":null,)"
               R"("master":null,"epoch":null,"slot":null,"quarantine_us":0,"whole_quarantine_us":0}],)"
               R"("findings":[{"severity":"error","code":"writes_refused","node":1,)"
-              R"("endpoint":"redis://b","what":"a\\xff\"b\\x0a","why":"because","remedy":"this"}]})");
+              R"("endpoint":"redis://b","what":"a\\xff\"b\u000a","why":"because","remedy":"this"}]})");
     std::ostringstream out;
     out << report;
     EXPECT_EQ(out.str(),

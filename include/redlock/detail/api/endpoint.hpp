@@ -73,8 +73,12 @@ REDLOCK_INLINE void Endpoints::split(std::string_view uris) {
 }
 
 REDLOCK_INLINE void Endpoints::add(const Item& item, std::size_t count) try {
-    list_.push_back(item.endpoint != nullptr ? *item.endpoint
-                                             : Endpoint{detail::settings::trimmed(item.uri)});
+    const std::string_view text = detail::settings::trimmed(item.uri);
+    const bool is_address = detail::settings::is_address(text);
+    addresses_ += is_address ? 1 : 0;
+    list_.push_back(item.endpoint != nullptr
+                        ? *item.endpoint
+                        : Endpoint{detail::joined({is_address ? "redis://" : "", text})});
 } catch (const std::invalid_argument& error) {
     if (count == 1) throw;
     throw std::invalid_argument{
@@ -83,6 +87,8 @@ REDLOCK_INLINE void Endpoints::add(const Item& item, std::size_t count) try {
 
 REDLOCK_INLINE void Endpoints::check() const {
     if (list_.empty()) throw std::invalid_argument{"redlock: the list of nodes is empty"};
+    if (addresses_ != 0 && addresses_ != list_.size())
+        throw std::invalid_argument{detail::joined({"redlock: ", detail::settings::mixed_schemes})};
     for (auto node = list_.begin(); node != list_.end(); ++node) {
         for (auto earlier = list_.begin(); earlier != node; ++earlier)
             detail::settings::check_pair(*earlier, *node);

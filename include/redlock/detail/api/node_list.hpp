@@ -21,6 +21,9 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail::settings {
 
 inline constexpr std::size_t nodes_max = 1000;
 inline constexpr std::size_t hosts_max = 5000;  ///< with the seeds, because each is compared with each
+/// In rediss://a:1,b:2 the second node would silently go without TLS.
+inline constexpr const char* mixed_schemes =
+    "only some nodes have a scheme such as redis://; give each node one";
 
 [[nodiscard]] inline std::string_view first_word(std::string_view text) {
     return text.substr(0, text.find_first_of(" \t\n"));
@@ -280,10 +283,7 @@ class NodesParser {
         if (nodes_.size() == nodes_max || hosts_ > hosts_max)
             throw input_.error(start, "there are more than 1000 nodes or 5000 hosts");
         const bool has_scheme = !is_address(uri);
-        // In rediss://a:1,b:2 the second node would silently go without TLS.
-        if (has_schemes_.value_or(has_scheme) != has_scheme) {
-            throw input_.error(start, "only some nodes have a scheme such as redis://; give each node one");
-        }
+        if (has_schemes_.value_or(has_scheme) != has_scheme) throw input_.error(start, mixed_schemes);
         has_schemes_ = has_scheme;
         try {
             Endpoint node{has_scheme ? uri : "redis://" + uri};

@@ -59,11 +59,11 @@ class Part {
 }
 
 /// Parses an unsigned number. Returns false if `digits` has other characters or the value overflows.
-[[nodiscard]] inline bool read_number(std::string_view digits, std::uint64_t& number,
-                                      int base = 10) noexcept {
+template <int Base = 10>
+[[nodiscard]] bool read_number(std::string_view digits, std::uint64_t& number) noexcept {
     number = 0;
     const char* const end = digits.data() + digits.size();
-    const auto [stop, error] = std::from_chars(digits.data(), end, number, base);
+    const auto [stop, error] = std::from_chars(digits.data(), end, number, Base);
     return error == std::errc{} && stop == end;
 }
 

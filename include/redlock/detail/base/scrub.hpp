@@ -108,7 +108,7 @@ class EchoFinder {
         }
         if (text.size() < 4 || (text[1] != 'x' && text[1] != 'X')) return 0;
         std::uint64_t byte = 0;
-        return read_number(text.substr(2, 2), byte, 16) && byte == static_cast<unsigned char>(c) ? 4 : 0;
+        return read_number<16>(text.substr(2, 2), byte) && byte == static_cast<unsigned char>(c) ? 4 : 0;
     }
 
     std::string_view text_;

@@ -59,7 +59,7 @@ struct Wording {
 
 inline constexpr Wording cxx_wording{};
 
-/// Takes Options or TlsOptions.
+/// Takes anything that has Options::wording.
 [[nodiscard]] const Wording& wording_of(const auto& options) noexcept {
     return options.wording ? *options.wording : cxx_wording;
 }

@@ -13,7 +13,6 @@
 #include "redlock/detail/settings/names.hpp"
 #include "redlock/detail/settings/passwords.hpp"
 #include "redlock/detail/settings/sources.hpp"
-#include "redlock/detail/transport/credentials.hpp"
 #include "redlock/endpoint.hpp"
 #include "redlock/options.hpp"
 

@@ -25,9 +25,9 @@ inline void check_credential(const std::string& source, std::string_view text) {
     if (text.contains('\0')) throw std::invalid_argument{source + " contains a NUL byte"};
 }
 
-/// A program's own password keeps even its line end.
+/// A blank variable counts as unset. A program's own password keeps even its line end.
 [[nodiscard]] inline std::string password_in(const Setting& setting) {
-    std::string text = setting.text;
+    std::string text = setting.is_entry() || !is_blank(setting.text) ? setting.text : "";
     for (const char end : {'\n', '\r'}) {
         if (!setting.is_entry() && text.ends_with(end)) text.pop_back();
     }

@@ -338,11 +338,12 @@ class OpensslSessions {
 
 /// One loaded version of the files. Its sessions are dropped when the files change.
 struct OpensslContext {
-    OpensslContext(FileStates states, OpensslPtr<SSL_CTX> context)
-        : files{std::move(states)}, ssl{std::move(context)} {}
+    OpensslContext(FileStates states, OpensslPtr<SSL_CTX> context, const TlsOptions& options)
+        : files{std::move(states)}, ssl{std::move(context)}, wording{options.wording} {}
 
     FileStates files;
     OpensslPtr<SSL_CTX> ssl;
+    std::shared_ptr<const Wording> wording;
     OpensslSessions sessions{};
 
     /// Records the files' states before reading them, so that a file that changes meanwhile is read again.

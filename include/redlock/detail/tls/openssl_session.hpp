@@ -242,7 +242,8 @@ class OpensslSession final : public TlsSession {
             case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
             case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
             case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
-                return joined({tls_fault::unknown_ca, " (", description, ")"});
+                return joined(
+                    {tls_fault::unknown_ca, "; see ", wording_of(*context_).ca, " (", description, ")"});
             default: return joined({"TLS: its certificate is not accepted (", description, ")"});
         }
     }
@@ -253,7 +254,8 @@ class OpensslSession final : public TlsSession {
         const std::string_view description =
             alert == SSL_AD_CERTIFICATE_REQUIRED ? "certificate required" : SSL_alert_desc_string_long(alert);
         if (lacks_certificate_) {
-            return joined({tls_fault::wants_certificate, " (", description, ")"});
+            return joined(
+                {tls_fault::wants_certificate, "; see ", wording_of(*context_).cert, " (", description, ")"});
         }
         constexpr std::array about_ours{SSL_AD_BAD_CERTIFICATE,     SSL_AD_UNSUPPORTED_CERTIFICATE,
                                         SSL_AD_CERTIFICATE_REVOKED, SSL_AD_CERTIFICATE_EXPIRED,
@@ -282,7 +284,7 @@ inline std::shared_ptr<OpensslContext> OpensslContext::read(const TlsOptions& op
     FileStates files = file_states(options);
     OpensslPtr<SSL_CTX> ssl = OpensslContextLoader{options}.make();
     OpensslSession::set_callbacks(*ssl);
-    return std::make_shared<OpensslContext>(std::move(files), std::move(ssl));
+    return std::make_shared<OpensslContext>(std::move(files), std::move(ssl), options);
 }
 
 }}}  // namespace redlock::detail

@@ -85,9 +85,10 @@ class OpensslTls final : public Tls {
     void check_server_name() const {
         const std::string& name = options_.server_name;
         if (name.empty() || is_ip_address(name) || is_dns_name(name)) return;
-        throw std::invalid_argument{
-            printable(joined({"redlock: ", wording_of(options_).server_name, " is ", shown_path(name),
-                              ", but must be a DNS name or an IP address"}))};
+        // A text from the environment or a configuration may be a password in the wrong place.
+        const std::string is = options_.wording ? "" : joined({" is ", shown_path(name), ", but"});
+        throw std::invalid_argument{printable(joined(
+            {"redlock: ", wording_of(options_).server_name, is, " must be a DNS name or an IP address"}))};
     }
 
     /// Accepts dot-separated labels with an optional final dot. A numeric last label would be an IP address.

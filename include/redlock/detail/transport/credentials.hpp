@@ -7,7 +7,6 @@
 #include <chrono>
 #include <cstddef>
 #include <exception>
-#include <functional>
 #include <new>
 #include <string>
 #include <string_view>
@@ -26,18 +25,6 @@
 #include "redlock/options.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
-
-/// What Settings puts into Options::credentials. Unlike a user's function, it works without a thread.
-struct OwnCredentials {
-    Credentials first;
-    /// Null if they are constant. It returns no password if it has failed.
-    std::function<Credentials()> read_file{};
-
-    Credentials operator()(const Endpoint& /*node*/) const {
-        Credentials current = read_file ? read_file() : Credentials{};
-        return current.password.empty() ? first : current;
-    }
-};
 
 /// The result of one call of Options::credentials.
 struct CredentialsAnswer {
