@@ -247,7 +247,7 @@ struct StatusEvent : Event {
     /// What the Redlock last learned about a node. It sends no requests for this.
     struct Node {
         std::string endpoint{};  ///< its URI, without user and password
-        bool is_up = false;      ///< it has logged in, and is healthy or in quarantine
+        bool is_up = false;      ///< it has logged in, and neither hangs nor refuses requests
         /// The node is in quarantine if this is later than `at`. It is max() if the end is unknown.
         std::chrono::steady_clock::time_point quarantined_until{};
         /// The node's wall clock minus the local one. Empty until the node gives its time, and reset when it
@@ -294,7 +294,7 @@ class Observer {
     virtual void on_lost(const LostEvent& /*event*/) {}
     virtual void on_released(const ReleasedEvent& /*event*/) {}
 
-    /// These two follow on_node_health(); a node in quarantine is up. The next release removes them.
+    /// These two report StatusEvent::Node::is_up. The next release removes them.
     virtual void on_node_up(const NodeEvent& /*event*/) {}
     virtual void on_node_down(const NodeEvent& /*event*/) {}
     virtual void on_node_quarantined(const QuarantinedEvent& /*event*/) {}

@@ -73,9 +73,7 @@ TEST(ObserverOnNodes, a_node_that_refuses_is_down_unless_one_bad_key_is_the_caus
     EXPECT_TRUE(got(locks.try_lock("name", 10s)));
     ASSERT_TRUE(seen->hears("acquired")) << seen->text();
     EXPECT_EQ(seen->count("down 0"), 1U) << seen->text();
-    EXPECT_TRUE(eventually(patience, [&] {
-        return got(locks.try_lock("name", 10s)) && seen->count("up 0") == 2;
-    })) << seen->text();
+    EXPECT_EQ(seen->count("up 0"), 2U) << seen->text();
 }
 
 // The nodes hang, so the renewals fail. The observer hears of that before the lock is lost.

@@ -242,7 +242,7 @@ TEST_F(GivenSettings, a_password_is_tried_once_as_it_is_written) {
         const auto lock = locks.try_lock("name", 10s);
         return lock ? "" : lock.error().message();
     };
-    for (const char* given : {"'secret'", "\"secret\"", " secret", "secret \n", "secret\n\n"})
+    for (const char* given : {"'secret'", "\"secret\"", " secret", "secret \n", "secret\n\n", "secret\u3000"})
         EXPECT_THAT(failure_with(given), testing::HasSubstr("quotes or spaces")) << given;
     EXPECT_THAT(failure_with("wrong"),
                 testing::AllOf(testing::HasSubstr("WRONGPASS"), testing::Not(testing::HasSubstr("quotes"))));
@@ -251,6 +251,20 @@ TEST_F(GivenSettings, a_password_is_tried_once_as_it_is_written) {
     for (const char* given : {"'quoted' ", "'quoted' \n", "'quoted' \r\n"})
         EXPECT_EQ(failure_with(given), "");
     EXPECT_THAT(server.query({"ACL", "LOG"}).elements, testing::IsEmpty());
+}
+
+TEST_F(GivenSettings, a_refusal_describes_the_present_content_of_a_password_file) {
+    const RedisServer server{{.password = "secret"}};
+    const std::string file = files.file("password");
+    std::ofstream{file} << "wrong\na note\n";
+    const StandardError log;
+    const Settings settings =
+        Settings::from({{"host", server.socket_path()}, {"password_file", file}, {"quarantine", "0"}});
+    const auto failure = [&] { return Redlock{settings}.try_lock("name", 10s).error().message(); };
+    EXPECT_THAT(failure(), testing::HasSubstr("alone on this line"));
+    std::ofstream{file} << "'secret'\n";
+    EXPECT_THAT(failure(), testing::AllOf(testing::HasSubstr("quotes or spaces"),
+                                          testing::Not(testing::HasSubstr("alone"))));
 }
 
 TEST_F(GivenSettings, no_remedy_names_an_option_or_a_uri_in_place_of_a_setting) {

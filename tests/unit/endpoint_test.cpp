@@ -405,7 +405,7 @@ TEST(Endpoints, read_every_form_that_the_settings_read) {
 TEST(Endpoints, keep_the_punctuation_of_a_password) {
     EXPECT_EQ(Endpoints{"redis://:a,b@h"}.list().front().password(), "a,b");
     EXPECT_EQ(Endpoints("redis://:'a;\"[$]}@h").list().front().password(), "'a;\"[$]}");
-    for (const std::string rest : {"", ",redis://b"}) {
+    for (const std::string rest : {"", "\n", ",redis://b", " ,redis://b"}) {
         const Endpoints nodes = "redis+sentinel://a/m?sentinel_password=x;" + rest;
         EXPECT_EQ(nodes.list().front().sentinel_password(), "x;");
     }

@@ -96,7 +96,7 @@ inline constexpr const char* mixed_schemes =
 /// Returns the unquoted node at the front, without the punctuation behind it.
 [[nodiscard]] inline std::string_view first_uri(std::string_view text, bool is_in_brackets) {
     std::string_view uri = trimmed(text.substr(0, end_of_node(text)));
-    const std::string_view after = text.substr(uri.size());
+    const std::string_view after = trimmed_front(text.substr(uri.size()));
     if (uri.contains("sentinel_password=") && !is_in_brackets && (after.empty() || after.starts_with(',')))
         return uri;  // a final ';' separates nothing here
     // A tag may have braces of its own.
@@ -273,9 +273,9 @@ class NodesParser {
         }
         if (word.contains("://") || is_address(word)) return;
         if (word.contains("：")) throw input_.error(start, "replace the full-width colon with ':'");
-        throw input_.error(
-            start,
-            "expected a URI such as redis://host:6379 or unix:///run/redis.sock; begin a comment with #");
+        throw input_.error(start,
+                           "expected a URI such as redis://:PASSWORD@host:6379 or unix:///run/redis.sock; "
+                           "begin a comment with #");
     }
 
     void add(std::string_view start, const std::string& uri) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <concepts>
 #include <cstddef>
@@ -17,6 +18,10 @@
 #include "redlock/version.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
+
+/// White space, including the invisible characters that come with pasted text.
+inline constexpr std::array<std::string_view, 9> spaces{" ",      "\t",     "\n",     "\r",    "\u00A0",
+                                                        "\u200B", "\u202F", "\u3000", "\uFEFF"};
 
 /// Returns at most `longest` bytes, without splitting a UTF-8 character.
 [[nodiscard]] inline std::string_view cut_to(std::string_view text, std::size_t longest) noexcept {

@@ -40,8 +40,9 @@ inline void Node::on_witness(const Round& round, const Reply& reply) {
     if (is_get) {
         witness_.mark = reply.kind == Reply::Kind::text ? reply.text : "";
         witness_.error.clear();
+        witness_.evictions.clear();
     }
-    witness_.evictions = is_get ? "" : info_field(reply.text, "evicted_keys");
+    if (!is_get) witness_.evictions = info_field(reply.text, "evicted_keys");
     if (reply.kind == Reply::Kind::error) witness_.error = read_reply(round.command, reply).text;
     held_.push_back({});
     if (is_get && held_.size() < in_flight.size() && &in_flight[held_.size()] == witnesses_[1].get()) return;

@@ -164,7 +164,7 @@ inline constexpr std::string_view rewrite_remedy =
          {"'auth'", {"remove the user in ", login.user, ": the server has no users (before Redis 6)"}},
          {"AUTH", {"remove the user and the password in ", login.both(), " if the server has none"}},
          {"DB index",
-          {"a database in ", names.database, " that exists (see the server's databases setting)"}},
+          {"choose a database in ", names.database, " that exists (see the server's databases setting)"}},
          {"select", {"ACL SETUSER <user> +select, or no database in ", names.database}},
          {"SELECT", {"no database in ", names.database, ": the server has none"}},
          {"max number of clients",

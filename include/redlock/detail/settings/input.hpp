@@ -20,10 +20,6 @@ inline constexpr std::size_t npos = std::string_view::npos;
 inline constexpr std::size_t input_size_max = 1U << 20U;
 inline constexpr const char* not_text = "this is not text in UTF-8, or in UTF-16 with a byte-order mark";
 
-inline constexpr std::array<std::string_view, 9> spaces{" ",      "\t",     "\n",     "\r",    "\u00A0",
-                                                        "\u200B", "\u202F", "\u3000", "\uFEFF"};
-
-/// This and trimmed() drop white space, including the invisible characters that come with pasted text.
 [[nodiscard]] inline std::string_view trimmed_front(std::string_view text) {
     for (;;) {
         const auto space = std::ranges::find_if(spaces, [&](auto one) { return text.starts_with(one); });

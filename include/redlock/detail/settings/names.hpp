@@ -34,7 +34,8 @@ class Names : public Wording {
                                                : setting.is_entry() ? " to 0"
                                                                     : "=0"));
         if (!sources.has("host")) return;
-        address = sources["host"].text.starts_with('/') ? "the setting host" : "the settings host and port";
+        const bool is_whole = !sources.has("port") && sources["host"].text.find_first_of("/:") != npos;
+        address = is_whole ? "the setting host" : "the settings host and port";
         database = "the setting db";
         uri = "the setting nodes";
         tls_on = "the setting tls = yes";

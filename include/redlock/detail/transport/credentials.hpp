@@ -92,7 +92,10 @@ class KnownCredentials {
     KnownCredentials(Credentials first, std::string_view hint) : current_{std::move(first)}, hint_{hint} {}
 
     [[nodiscard]] const Credentials& current() const noexcept { return current_; }
-    void replace(Credentials next) { before_ = std::exchange(current_, std::move(next)); }
+    void replace(Credentials next) {
+        if (next.password != current_.password) hint_ = {};  // it was about the first content of a file
+        before_ = std::exchange(current_, std::move(next));
+    }
 
     [[nodiscard]] std::array<std::string_view, 4> secrets() const noexcept {
         return {current_.password, current_.user, before_.password, before_.user};
@@ -107,13 +110,11 @@ class KnownCredentials {
         const auto wraps = [&password = current_.password](std::string_view end) {
             return password.starts_with(end) || password.ends_with(end);
         };
-        constexpr std::array ends{"\"", "'", "“", "‘", " ", "\t", "\r", "\n", "\u00A0", "\u200B", "\uFEFF"};
-        const std::string_view hint =
-            hint_.empty() && std::ranges::any_of(ends, wraps)
-                ? "the password has quotes or spaces around it, which count as part of it"
-                : hint_;
-        if (hint.empty() || !is_wrong_password(error)) return scrubbed(error);
-        return joined({scrubbed(error), " (", hint, ")"});
+        std::string text = scrubbed(error);
+        if (!is_wrong_password(error)) return text;
+        if (std::ranges::any_of(spaces, wraps) || std::ranges::any_of(std::array{"\"", "'", "“", "‘"}, wraps))
+            text += " (the password has quotes or spaces around it, perhaps unseen; remove stray ones)";
+        return hint_.empty() ? text : joined({text, " (", hint_, ")"});
     }
 
    private:

@@ -148,8 +148,8 @@ struct Route {
                                           const Wording::Login& names, System::CredentialsPtr& call) {
         if (!function || !in_uri.password.empty()) return {{std::move(in_uri), names.hint}, nullptr, call};
         const auto* const own = function.target<OwnCredentials>();
-        if (own != nullptr && !own->read_file) return {{own->first, names.hint}, nullptr, call};
-        return {{{}, names.hint}, &function, call};
+        if (own == nullptr) return {{{}, names.hint}, &function, call};
+        return {{own->first, names.hint}, own->read_file ? &function : nullptr, call};
     }
 
     [[nodiscard]] static HostPort host_port_of(const Endpoint& node) {
