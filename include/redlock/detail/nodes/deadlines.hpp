@@ -135,7 +135,7 @@ class Deadlines {
     }
 
     [[nodiscard]] std::string remedy_for(LimitedBy cause) const {
-        const std::string longer = or_raise(context_.names().quorum_timeout);
+        std::string longer = or_raise(context_.names().quorum_timeout);
         switch (cause) {
             case LimitedBy::call:
             case LimitedBy::outage: break;
