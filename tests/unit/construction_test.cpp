@@ -127,7 +127,7 @@ TEST(Construction, the_second_brace_list_is_the_options) {
 TEST(Construction, N_0_is_refused) {
     EXPECT_NE(complaint([] { Redlock locks{Names{}}; }).find("empty"), std::string::npos);
     for (const char* uris : {"", " "})
-        EXPECT_NE(complaint([&] { Redlock locks{uris}; }).find("names no nodes"), std::string::npos);
+        EXPECT_NE(complaint([&] { Redlock locks{uris}; }).find("is empty"), std::string::npos);
     for (const char* uris : {",", "redis://a,,", ",redis://a", "redis://a,,redis://b"}) {
         EXPECT_NE(complaint([&] { Redlock locks{uris}; }).find("an empty entry"), std::string::npos) << uris;
     }

@@ -147,7 +147,9 @@ class NodesParser {
             throw input_.error(*value, "variables are not expanded; write a literal '$' as %24");
         }
         read_list(value.value_or(text), false);
-        if (nodes_.empty()) throw std::invalid_argument{input_.subject() + " names no nodes"};
+        if (nodes_.empty())
+            throw std::invalid_argument{input_.subject() +
+                                        (input_.source.empty() ? " is empty" : " names no nodes")};
         return std::move(nodes_);
     }
 
