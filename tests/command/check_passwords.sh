@@ -112,7 +112,7 @@ explains() {
     if grep -q $secret "$directory/out"; then fail 'the password is shown'; fi
 }
 require another
-for text in "'$secret'" "$secret " "“$secret”"; do
+for text in "'$secret'" "$secret " '“'"$secret"'”'; do
     echo "$text" >"$file"
     expect 2 'quotes or spaces' --password-file "$file" check
     REDLOCK_PASSWORD=$text expect 125 'quotes or spaces' run -n b true

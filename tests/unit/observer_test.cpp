@@ -199,7 +199,8 @@ TEST(Observer, a_node_that_is_down_is_reported_once_for_each_reason) {
     Observed one;
     one.world.refuse(0);
     for (int i = 0; i < 5; ++i) {
-        EXPECT_TRUE(got(one.locks->try_lock("a", 10s)));
+        // A release that is still in flight a second later would look like a hang.
+        EXPECT_TRUE(one.locks->try_lock("a", 10s).value().unlock());
         one.world.clock.advance(1s);
     }
     one.locks.reset();
