@@ -114,7 +114,7 @@ outage_as_long_as_the_quarantine_ends_a_job() {
     says run.out "'job' could not be confirmed, and an outage as long as --quarantine ends it"
     on 1 del job
     outage_ends_job --stop-time 0 --kill-after 0
-    says run.out "lost 'job' .*has not confirmed it for the time of the quarantine.* raise --quarantine"
+    says run.out "lost 'job' .*has not confirmed it for the time of the quarantine.* raise the quarantine"
 }
 
 # --- the subcommands for operators ----------------------------------------------------------------------
