@@ -25,7 +25,7 @@ struct Wording {
 
     Login of_nodes{"the URI or Options::credentials"};
     Login of_sentinels{"the URI (sentinel_user, sentinel_password) or Options::sentinel_credentials"};
-    std::string_view credentials = "Options::credentials";  ///< what each login reads anew
+    std::string_view credentials = "Options::credentials";  ///< what each login reads again
 
     std::string_view address = "the URI";
     std::string_view database = "the URI";
