@@ -7,6 +7,8 @@
 
 namespace redlock::sim {
 
+using detail::is_bundle;
+using detail::members_of;
 using detail::ModelChannels;
 using detail::ModelRedis;
 using detail::ModelReply;

@@ -407,18 +407,12 @@ class Network {
 
     void execute_all(std::uint32_t node, std::string_view stream, std::string_view how, ConnectionId id) {
         for (bool is_first = true; take_request(stream, words_); is_first = false) {
-            ModelReply reply;
-            nodes_[node].record(blame_for(id), words_, [&] { reply = nodes_[node].execute(words_); });
-            if (timeline_.is_on() && !is_routine(words_, reply)) {
-                timeline_.note(now_, "    node ", node, ": ", how, name_of(words_), " ",
-                               token_of(words_).substr(0, 6), " -> ", text_of(reply));
+            ModelReply reply = execute_one(node, words_, how, id);
+            if (is_bundle(words_) && reply.kind != ModelReply::Kind::error) {
+                for (const auto& member : members_of(words_))
+                    reply.members.push_back(execute_one(node, member, how, id));
             }
-            for (const ModelChannels::Notice& notice : nodes_[node].redis().channels().take_notices())
-                call(notice);
             if (id == no_connection) continue;
-            if (plan_.hooks != nullptr) plan_.hooks->on_executed(ends_of(id), nodes_[node], words_, reply);
-            connections_[id].traffic.on_served(nodes_[node], words_, reply.kind == ModelReply::Kind::error,
-                                               plan_.options.backlog);
             Message message{Message::Kind::reply};
             message.reply = std::move(reply);
             // Most replies about the mark share an event with the one before, or schedules would take twice
@@ -427,6 +421,23 @@ class Network {
             if (plan_.service_time.count() > 0 && !is_about_mark(words_)) queue_behind_work(connections_[id]);
             post_to_client(id, std::move(message));
         }
+    }
+
+    ModelReply execute_one(std::uint32_t node, ModelRedis::Words words, std::string_view how,
+                           ConnectionId id) {
+        ModelReply reply;
+        nodes_[node].record(blame_for(id), words, [&] { reply = nodes_[node].execute(words); });
+        if (timeline_.is_on() && !is_routine(words, reply)) {
+            timeline_.note(now_, "    node ", node, ": ", how, name_of(words), " ",
+                           token_of(words).substr(0, 6), " -> ", text_of(reply));
+        }
+        for (const ModelChannels::Notice& notice : nodes_[node].redis().channels().take_notices())
+            call(notice);
+        if (id == no_connection) return reply;
+        if (plan_.hooks != nullptr) plan_.hooks->on_executed(ends_of(id), nodes_[node], words, reply);
+        connections_[id].traffic.on_served(nodes_[node], words, reply.kind == ModelReply::Kind::error,
+                                           plan_.options.backlog);
+        return reply;
     }
 
     /// Returns true for an answer about the mark that has changed nothing.
@@ -443,8 +454,10 @@ class Network {
     /// A node serves one request at a time, so the next reply waits until this request is done.
     void queue_behind_work(Connection& connection) {
         const std::int64_t keys = words_[0].starts_with("EVAL") ? ModelStore::number(words_[2]) : 1;
+        const std::int64_t work = is_bundle(words_) ? std::ssize(members_of(words_))
+                                                    : std::min<std::int64_t>(keys, plan_.lock_width);
         Instant& done = busy_until_[connection.node];
-        done = std::max(done, now_) + std::min<std::int64_t>(keys, plan_.lock_width) * plan_.service_time;
+        done = std::max(done, now_) + work * plan_.service_time;
         Instant& arrival = connection.to_client.last_arrival;
         arrival = std::max(arrival, done + link(connection.client, connection.node).distance);
     }

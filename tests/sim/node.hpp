@@ -92,6 +92,7 @@ class SimNode {
     /// Gives the node the settings and the mark that it starts with.
     void set_up(const Plan& plan, std::string_view tag = {}, std::string_view run_id_suffix = {}) {
         redis_.history.may_evict = plan.may_evict;
+        refuses_bundles_ = plan.refuses_bundles[index_];
         if (plan.has(Fault::Kind::crash_undo) || plan.has(Fault::Kind::failover))
             redis_.store().keep_journal();
         if (!plan.has_old_marks || !plan.has_quarantine()) return;
@@ -104,6 +105,7 @@ class SimNode {
     [[nodiscard]] detail::NodeInfo info_for(const Plan& plan) const {
         detail::NodeInfo shown = plan.forbids_info() ? detail::NodeInfo{} : info();
         if (plan.hides_run_ids) shown.run_id.clear();
+        shown.runs_bundles = !plan.hides_run_ids;
         return shown;
     }
 
@@ -117,7 +119,8 @@ class SimNode {
         return info;
     }
 
-    /// If `write_refusal` is not empty, writes fail with that error.
+    /// If `write_refusal` is not empty, writes fail with that error. It only admits a bundle: unless that
+    /// gives an error, execute each member.
     ModelReply execute(ModelRedis::Words words, std::string_view write_refusal = {}) {
         constexpr std::string_view read_only = "READONLY You can't write against a read only replica.";
         redis_.permit({*now_ >= no_channels_until_, *now_ >= no_queues_until_});
@@ -127,6 +130,7 @@ class SimNode {
             if (!refusal.is_of_writes) return ModelReply::error(std::string{refusal.text});
             write_refusal = refusal.text;
         }
+        if (is_bundle(words)) return admit_bundle(words);
         if (*now_ < full_until_ && needs_memory(words)) write_refusal = out_of_memory_error;
         if (is_replica()) write_refusal = read_only;
         redis_.history.is_replica = is_replica();
@@ -280,6 +284,14 @@ class SimNode {
 
     [[nodiscard]] bool is_replica() const noexcept { return *now_ < replica_until_; }
 
+    [[nodiscard]] ModelReply admit_bundle(ModelRedis::Words words) const {
+        if (refuses_bundles_)
+            return ModelReply::error("CROSSSLOT Keys in request don't hash to the same slot");
+        if (!redis_.knows(words[1]))
+            return ModelReply::error("NOSCRIPT No matching script. Please use EVAL.");
+        return {ModelReply::Kind::array};
+    }
+
     /// Runs the request up to its first write, which has no effect.
     [[nodiscard]] bool would_write(ModelRedis::Words words) {
         constexpr std::string_view stop = "ERR this is a rehearsal";
@@ -328,6 +340,7 @@ class SimNode {
     std::uint32_t index_;
     std::uint32_t run_ = 0;
     int down_ = 0;
+    bool refuses_bundles_ = false;
     bool is_next_old_ = false;
     bool is_next_promoted_ = false;
     std::int64_t started_us_ = 0;
@@ -367,6 +380,7 @@ class SimNode {
     const bool has_only_keys = words.size() > 2 && std::ssize(words) == 3 + ModelStore::number(words[2]);
     if (is(detail::acquire_script) && has_only_keys) return "probe";
     if (is(detail::acquire_script) || is(detail::fenced_acquire_script)) return "acquire";
+    if (is(detail::bundle_script)) return "bundle";
     if (is(detail::read_script)) return "read";
     if (is(detail::share_script)) return "share";
     if (is(detail::leave_script)) return "leave";
@@ -395,7 +409,7 @@ class SimNode {
 }
 
 [[nodiscard]] inline std::string_view token_of(ModelRedis::Words words) noexcept {
-    if (is_about_mark(words)) return "";
+    if (is_about_mark(words) || is_bundle(words)) return "";
     if (words[0] == "SET") return words[2];
     for (const std::string_view word : words.subspan(std::min<std::size_t>(2, words.size()))) {
         if (word.size() == 40 || word.starts_with("a:")) return word;  // see Plan::options_of()

@@ -352,7 +352,9 @@ struct Plan {
     std::uint32_t race_readers = 0;  ///< this many of its clients only read
     std::array<Instant, std::size_t{clients_max} * nodes_max> distances{};  ///< per link; added to `delay`
     std::array<NativeDelete, nodes_max> native_deletes{};
-    std::vector<Call> calls;               ///< if there are any, free locks must be granted
+    std::uint32_t flock_size = 0;                   ///< so many calls of a client come at once
+    std::array<bool, nodes_max> refuses_bundles{};  ///< like a proxy that has shards behind it
+    std::vector<Call> calls;                        ///< if there are any, free locks must be granted
     std::vector<Outage> outages;           ///< if there are any, but no calls, renewed locks must be kept
     std::vector<Loop> loops;               ///< if there are any, they must not starve the only call
     std::optional<Shortening> shortening;  ///< if set, it reaches the nodes late
@@ -567,6 +569,7 @@ class Planner {
         if (Random random{plan_.seed, 5002}; !plan_.keeps_defaults() && random.one_in(3))
             plan_.options.quorum_timeout = random.spread(milliseconds{1}, milliseconds{2000});
         if (plan_.family == Family::native) draw_native_deletes();
+        if (plan_.family == Family::bundles) draw_flocks();
         for (Fault& fault : plan_.faults) {
             if (fault.is_full_sync()) fault.lasts += plan_.shortest_full_sync();
         }
@@ -702,6 +705,16 @@ class Planner {
             node.refused_from =
                 random.chance(30) ? Instant{0} : random.between(Instant{0}, Instant{3 * plan_.ttl});
             node.is_unknown = random.chance(50);
+        }
+    }
+
+    /// A flush of the scripts, or a reset, seldom meets a bundle unless there are many.
+    void draw_flocks() {
+        Random random{plan_.seed, 5006};
+        plan_.flock_size = static_cast<std::uint32_t>(random.one_in(16) ? 40 : random.between(3, 8));
+        for (bool& refuses : plan_.refuses_bundles) refuses = random.one_in(8);
+        for (const Kind kind : {Kind::flush_scripts, Kind::reset, Kind::half_reset}) {
+            if (random.one_in(3)) add(kind, random.between(1, 4));
         }
     }
 

@@ -27,6 +27,13 @@ class ReleaseWatch {
     [[nodiscard]] bool allows(std::size_t node, std::string_view request) {
         using namespace detail;
         if (!take_request(request, words_) || !words_[0].starts_with("EVAL")) return true;
+        if (is_bundle(words_)) {
+            for (const auto& member : members_of(words_)) {
+                if (member[1] == sha1_of(release_script))
+                    fates_[std::string{member[4]}].released_on.set(node);
+            }
+            return true;
+        }
         const std::size_t at = 3 + static_cast<std::size_t>(ModelStore::number(words_[2]));
         if (at >= words_.size()) return true;
         const std::string_view token = words_[at];

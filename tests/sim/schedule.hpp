@@ -23,10 +23,11 @@ enum class Family : std::uint8_t {
     network,   ///< calls must survive the troubles of TCP; see NetworkPlanner
     fairness,  ///< busy processes must not starve a waiter; see FairPlanner
     losses,    ///< all nodes may lose their data at once; see LossPlanner
+    bundles,   ///< calls come in flocks, so that they share scripts (R84)
 };
-inline constexpr std::array<std::string_view, 11> family_names{"plain",   "native",   "clusters", "readers",
+inline constexpr std::array<std::string_view, 12> family_names{"plain",   "native",   "clusters", "readers",
                                                                "keeping", "granting", "moving",   "large",
-                                                               "network", "fairness", "losses"};
+                                                               "network", "fairness", "losses",   "bundles"};
 
 /// How much library code runs: everything above the Transport, or everything above the connections' byte
 /// streams.

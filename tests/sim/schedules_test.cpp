@@ -81,6 +81,8 @@ const std::vector<Amount>& amounts() {
         {Family::network, Depth::streams, 160, 2000, {}},
         {Family::losses, Depth::messages, 200, 2800, {{old_data, 150}}},
         {Family::losses, Depth::streams, 100, 900, {{old_data, 25}}},
+        {Family::bundles, Depth::messages, 200, 1800, {}},
+        {Family::bundles, Depth::streams, 60, 440, {}},
         {Family::large, Depth::messages, 4, 20, {}},
     };
     // clang-format on
@@ -145,6 +147,10 @@ void expect_substance(const Totals& totals, const Schedule& first) {
         case Family::losses:
             EXPECT_EQ(totals.kept, totals.schedules);
             return expect_marks(totals, first.depth);
+        case Family::bundles:
+            for (const char* const mark : {"bundle", "bundle_refused", "bundle_unknown", "bundle_lost"})
+                EXPECT_EQ(totals.marks.contains(mark), has_assertions) << mark;
+            return;
         case Family::moving: EXPECT_GT(redirected.strangers, 10U); return;
     }
 }

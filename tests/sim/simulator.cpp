@@ -27,8 +27,8 @@ constexpr const char* usage = R"(usage: redlock_simulator [option...]
 
 Runs schedules until one violates a property. With --seed alone, it runs one and prints its timeline.
 
-  --family NAME     plain (the default), native, readers, keeping, granting, fairness, losses, clusters, moving,
-                    network or large; "all" mixes all but large, with and without --deep
+  --family NAME     plain (the default), native, readers, keeping, granting, fairness, losses, bundles, clusters,
+                    moving, network or large; "all" mixes all but large, with and without --deep
   --deep            also simulate the connections, byte by byte; clusters, moving and network always do
   --seed N          begin with this seed (1); "fresh" draws one
   --schedules N     run N schedules (20000); deep ones take 5 to 20 times as long, and large ones 500 times
@@ -209,7 +209,8 @@ std::vector<Series> series_of(const Command& command) {
             series(Family::fairness, Depth::messages, 10), series(Family::fairness, Depth::streams, 1),
             series(Family::clusters, Depth::streams, 1),   series(Family::moving, Depth::streams, 1),
             series(Family::network, Depth::streams, 4),    series(Family::losses, Depth::messages, 3),
-            series(Family::losses, Depth::streams, 1)};
+            series(Family::losses, Depth::streams, 1),     series(Family::bundles, Depth::messages, 4),
+            series(Family::bundles, Depth::streams, 1)};
 }
 
 /// Gives each series its turn, until one fails or the command's count or time is reached.

@@ -7,6 +7,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <optional>
 #include <span>
 #include <string>
@@ -231,19 +232,22 @@ class SimTransport : public detail::TransportBase {
     }
 
     void tell(std::size_t node, const ModelReply& reply, detail::TransportEvents& events) {
-        detail::Reply plain{reply.kind, reply.integer, reply.text, {}};
         elements_.clear();
         texts_.clear();
+        events.on_reply(node, plain_of(reply));
+    }
+
+    [[nodiscard]] detail::Reply plain_of(const ModelReply& reply) {
+        using Kind = detail::Reply::Kind;
+        if (reply.kind != Kind::array) return {reply.kind, reply.integer, reply.text};
+        std::vector<detail::Reply>& elements = elements_.emplace_back();
+        for (const ModelReply& member : reply.members) elements.push_back(plain_of(member));
         for (const std::int64_t element : reply.elements) {
-            texts_.push_back(reply.are_texts ? std::to_string(element) : std::string{});
+            elements.push_back({Kind::integer, element});
+            if (reply.are_texts)
+                elements.back() = {Kind::text, element, texts_.emplace_back(std::to_string(element))};
         }
-        for (std::size_t i = 0; i < texts_.size(); ++i) {
-            using Kind = detail::Reply::Kind;
-            const Kind kind = reply.are_texts ? Kind::text : Kind::integer;
-            elements_.push_back({kind, reply.elements[i], texts_[i], {}});
-        }
-        plain.elements = elements_;
-        events.on_reply(node, plain);
+        return {reply.kind, reply.integer, reply.text, elements};
     }
 
     void fail(std::size_t node, Vote vote, std::string_view text, detail::TransportEvents& events) {
@@ -269,8 +273,8 @@ class SimTransport : public detail::TransportBase {
     std::vector<NodePort> ports_;
     Subscriptions subscriptions_;
     ReleaseWatch releases_;
-    std::vector<detail::Reply> elements_;
-    std::vector<std::string> texts_;
+    std::deque<std::vector<detail::Reply>> elements_;
+    std::deque<std::string> texts_;
     unsigned pause_after_sends_ = 0;
     const NodePort* stopped_at_port_ = nullptr;
     bool has_lost_node_ = false;

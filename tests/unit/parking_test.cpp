@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Tests how long parked threads sleep (R68).
-#include "redlock/detail/base/parking.hpp"
+#include "redlock/detail/base/spinner.hpp"
 
 #include <gtest/gtest.h>
 

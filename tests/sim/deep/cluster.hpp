@@ -92,6 +92,7 @@ class Cluster {
         const Words keys = keys_of(words);
         if (keys.empty()) return std::nullopt;
         if (zombie_ && zombie_->member == member) {
+            if (is_bundle(words)) return ModelReply{ModelReply::Kind::array};  // its members follow
             ++redirections_.zombie_replies;
             compare_counters(keys);
             ModelReply reply = zombie_->redis.execute(words, node_.wall_us());

@@ -576,6 +576,24 @@ class Network {
     }
 
     void serve(Connection& connection, ConnectionId id) {
+        Answer answer = answer_to_words(connection);
+        if (is_bundle(words_) && answer.bytes.starts_with('*')) {
+            auto members = members_of(words_);
+            answer.bytes = detail::joined({"*", members.size(), "\r\n"});
+            for (auto& member : members) {
+                words_ = std::move(member);
+                answer.bytes += answer_to_words(connection).bytes;
+            }
+        }
+        reply(id, answer.bytes);
+        for (const ModelChannels::Notice& notice : node_at(connection).redis().channels().take_notices())
+            call(notice);
+        if (!answer.hangs_up || !connection.session) return;
+        post_to_client(id, {Piece::Kind::end});
+        end_at_server(id);
+    }
+
+    Answer answer_to_words(Connection& connection) {
         Session& session = *connection.session;
         Server& server = server_at(connection);
         const bool is_late = !connection.is_client_open;
@@ -596,12 +614,7 @@ class Network {
         if (!had_served && session.has_served) connects_.forgive(connection.client, connection.node);
         if (answer.kills) answer.bytes = resp_of_number(kill(connection, *answer.kills));
         note(connection, is_late, answer.bytes);
-        reply(id, answer.bytes);
-        for (const ModelChannels::Notice& notice : node_at(connection).redis().channels().take_notices())
-            call(notice);
-        if (!answer.hangs_up || !connection.session) return;
-        post_to_client(id, {Piece::Kind::end});
-        end_at_server(id);
+        return answer;
     }
 
     /// The new server never hears of it.

@@ -2,6 +2,7 @@
 // Forwards events to several observers.
 #pragma once
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -70,6 +71,9 @@ class CombinedObserver : public Observer {
     }
 
     [[nodiscard]] bool wants_status() const noexcept override { return !wanting_status_.empty(); }
+    [[nodiscard]] bool wants_routine() const noexcept override {
+        return std::ranges::any_of(all_, &Observer::wants_routine);
+    }
 
     [[nodiscard]] std::shared_ptr<Observer> observer_for_call() override {
         List for_call;

@@ -32,6 +32,8 @@ class LogObserver : public Observer {
 
     LogObserver(Log log, Level least) : log_{std::move(log)}, least_{least} {}
 
+    [[nodiscard]] bool wants_routine() const noexcept override { return least_ == Level::debug; }
+
     void on_attempt(const AttemptEvent& event) override {
         if (least_ > Level::debug) return;
         if (!event.failure) {

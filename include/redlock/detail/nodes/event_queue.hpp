@@ -47,6 +47,12 @@ class EventQueue final : public Counted {
 
     explicit EventQueue(std::shared_ptr<Observer> observer) : observer_{std::move(observer)} {}
 
+    /// See Observer::wants_routine(). A call's own observer gets all its events.
+    [[nodiscard]] bool wants_routine() const noexcept { return wants_routine_; }
+    [[nodiscard]] bool wants_routine(const LockSpec& spec) const noexcept {
+        return wants_routine_ || spec.observer;
+    }
+
     // ---- the state that events report --------------------------------------------------------------
 
     void add_waiting(int change) noexcept { waiting_.fetch_add(static_cast<std::size_t>(change)); }
@@ -271,6 +277,7 @@ class EventQueue final : public Counted {
 
     const std::shared_ptr<Observer> observer_;
     const bool wants_status_ = observer_->wants_status();
+    const bool wants_routine_ = observer_->wants_routine();
     ForkMark fork_mark_;
     std::atomic<std::size_t> held_{0};
     std::atomic<std::size_t> waiting_{0};

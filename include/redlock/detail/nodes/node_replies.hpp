@@ -3,6 +3,7 @@
 // this.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <span>
@@ -19,6 +20,16 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 inline void Node::on_reply(const Reply& reply) {
     REDLOCK_ASSERT(held_.size() < in_flight.size());
     if (!reply.came_with_previous) arrived_by_.reset();
+    const std::size_t members = bundles_.take_members(in_flight[held_.size()]);
+    if (members == 0) return take_reply(reply);
+    forms_.on_bundle_answered(reply, members);
+    REDLOCK_MARK("bundle_refused", is_bundle_refused(reply, members));
+    REDLOCK_MARK("bundle_unknown", is_unknown_script(reply));
+    // A disconnect frees the reply.
+    for (std::size_t i = 0; i < members && is_up; ++i) take_reply(reply_to_member(reply, i, members));
+}
+
+inline void Node::take_reply(const Reply& reply) {
     const Round& round = in_flight[held_.size()];
     if (round.command.kind() == Command::Kind::witness) return on_witness(round, reply);
     Ballot answer = read_reply(round.command, reply);

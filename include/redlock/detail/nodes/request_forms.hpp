@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// Chooses the form in which one node gets a command: a script's SHA, its text, or a native release.
+// Chooses the form in which one node gets a command: a script's SHA, its text, a native release, or as
+// a member of a bundle.
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <new>
 #include <string>
@@ -12,6 +14,7 @@
 #include "redlock/detail/core/requests.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/nodes/transport.hpp"
+#include "redlock/detail/protocol/bundle.hpp"
 #include "redlock/detail/protocol/command.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
@@ -74,6 +77,8 @@ class RequestForms {
         scripts_ = info.scripts;
         loads_scripts_ = info.loads_scripts;
         allows_eval_ = info.allows_eval;
+        // The members of a refused bundle are resent with their texts.
+        runs_bundles_ = info.runs_bundles && loads_scripts_ && allows_eval_;
         sent_ = fresh_ = 0;
         native_release.on_up(info);
     }
@@ -89,10 +94,19 @@ class RequestForms {
     }
 
     /// The login loads only the scripts of exclusive locks. Returns true if this one must be loaded first.
-    [[nodiscard]] bool needs_load_first(const Command& command) noexcept {
-        const Script* const script = command.script();
+    [[nodiscard]] bool needs_load_first(const Script* script) noexcept {
         if (script == nullptr || script->index < loaded_scripts.size()) return false;
         return scripts_ == Scripts::by_name && loads_scripts_ && add(sent_, *script);
+    }
+
+    [[nodiscard]] bool may_bundle(const Command& command) const noexcept {
+        return runs_bundles_ && command.fits_bundle && scripts_ == Scripts::by_name &&
+               !native_release.replaces(command);
+    }
+
+    void on_bundle_answered(const Reply& reply, std::size_t members) noexcept {
+        if (is_unknown_script(reply)) sent_ &= ~bit_of(bundle_script);
+        if (is_bundle_refused(reply, members)) runs_bundles_ = false;
     }
 
     template <class Send>
@@ -127,9 +141,9 @@ class RequestForms {
 
     /// Adds the script to a set of bits. Returns false if it was there.
     [[nodiscard]] static bool add(std::uint32_t& scripts, const Script& script) noexcept {
-        const std::uint32_t bit = 1U << script.index;
-        return (std::exchange(scripts, scripts | bit) & bit) == 0;
+        return (std::exchange(scripts, scripts | bit_of(script)) & bit_of(script)) == 0;
     }
+    [[nodiscard]] static std::uint32_t bit_of(const Script& script) noexcept { return 1U << script.index; }
 
     /// Nothing announces a SCRIPT FLUSH, so a request that nobody may resend carries its script's text. The
     /// node must hash that text, so a busy connection carries it only ten times a second (R23).
@@ -144,6 +158,7 @@ class RequestForms {
     Scripts scripts_ = Scripts::by_name;
     bool loads_scripts_ = true;  ///< see NodeInfo
     bool allows_eval_ = true;
+    bool runs_bundles_ = false;
     std::uint32_t sent_ = 0;   ///< one bit for each script whose text this connection has carried
     std::uint32_t fresh_ = 0;  ///< the scripts that need no refresh before fresh_until_
     TimePoint fresh_until_{};

@@ -5,15 +5,22 @@
 #include <poll.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <sys/syscall.h>
 #include <sys/timerfd.h>
 #include <time.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
+#include <bit>
+#include <cerrno>
 #include <chrono>
+#include <climits>
+#include <cstddef>
 #include <cstdint>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -40,6 +47,69 @@ inline void wait(std::vector<pollfd>& watched, std::optional<std::chrono::nanose
     const timespec limit = timeout ? timespec_of(*timeout) : timespec{};
     ::ppoll(watched.data(), watched.size(), timeout ? &limit : nullptr, nullptr);
 }
+
+/// Where one thread sleeps, as on a condition variable. 32 spots share a futex, so that one system call can
+/// wake any of them together.
+class Spot {
+   public:
+    /// Both spots must last as long as either is used.
+    explicit Spot(Spot* previous) noexcept
+        : bit_{previous != nullptr ? std::rotl(previous->bit_, 1) : 1},
+          notices_{previous == nullptr || bit_ == 1 ? own_notices_ : previous->notices_} {}
+
+    /// Unlocks, and sleeps until it is notified or `until` has passed. It may return earlier. Returns false
+    /// after a timeout.
+    bool wait(std::unique_lock<std::mutex>& lock, std::chrono::steady_clock::time_point until) noexcept {
+        const std::uint32_t seen = notices_.load(std::memory_order_relaxed);
+        const timespec limit = timespec_of(until.time_since_epoch());
+        lock.unlock();
+        const bool is_timeout = futex(wait_bitset, seen, &limit, bit_) != 0 && errno == ETIMEDOUT;
+        lock.lock();
+        return !is_timeout;
+    }
+
+    /// Neither function needs the sleeper's mutex. The second overwrites `spots`.
+    void notify() noexcept { notify(bit_); }
+    static void notify_all(std::span<Spot*> spots) noexcept {
+        while (!spots.empty()) {
+            Spot& first = *spots.front();
+            std::uint32_t bits = 0;
+            std::size_t left = 0;
+            for (Spot* const spot : spots) {
+                if (&spot->notices_ == &first.notices_) {
+                    bits |= spot->bit_;
+                } else {
+                    spots[left++] = spot;
+                }
+            }
+            first.notify(bits);
+            spots = spots.first(left);
+        }
+    }
+
+   private:
+    // FUTEX_WAIT_BITSET_PRIVATE and FUTEX_WAKE_BITSET_PRIVATE. Alpine installs <linux/futex.h> separately.
+    static constexpr int wait_bitset = 137;
+    static constexpr int wake_bitset = 138;
+#ifdef SYS_futex_time64
+    static constexpr long futex_call = sizeof(time_t) > sizeof(long) ? SYS_futex_time64 : SYS_futex;
+#else
+    static constexpr long futex_call = SYS_futex;
+#endif
+
+    void notify(std::uint32_t bits) noexcept {
+        ++notices_;
+        futex(wake_bitset, INT_MAX, nullptr, bits);
+    }
+
+    long futex(int operation, std::uint32_t value, const timespec* limit, std::uint32_t bits) noexcept {
+        return ::syscall(futex_call, &notices_, operation, value, limit, nullptr, bits);
+    }
+
+    const std::uint32_t bit_;
+    std::atomic<std::uint32_t> own_notices_{0};
+    std::atomic<std::uint32_t>& notices_;
+};
 
 /// A file descriptor that becomes readable when wake() is called, from any thread.
 class WakeUp {

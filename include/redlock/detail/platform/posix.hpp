@@ -15,6 +15,7 @@
 #include <condition_variable>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <thread>
 #include <vector>
 
@@ -35,6 +36,23 @@ inline void wait(std::vector<pollfd>& watched, std::optional<std::chrono::nanose
     }
     ::poll(watched.data(), as_size<nfds_t>(watched.size()), static_cast<int>(limit.count()));
 }
+
+class Spot {
+   public:
+    explicit Spot(Spot* /*previous*/) {}
+
+    bool wait(std::unique_lock<std::mutex>& lock, std::chrono::steady_clock::time_point until) {
+        return notified_.wait_until(lock, until) == std::cv_status::no_timeout;
+    }
+
+    void notify() noexcept { notified_.notify_one(); }
+    static void notify_all(std::span<Spot*> spots) noexcept {
+        for (Spot* const spot : spots) spot->notify();
+    }
+
+   private:
+    std::condition_variable notified_;
+};
 
 class WakeUp {
    public:

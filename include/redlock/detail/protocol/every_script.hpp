@@ -8,17 +8,19 @@
 #include <string_view>
 
 #include "redlock/detail/base/sha1.hpp"
+#include "redlock/detail/protocol/bundle_script.hpp"
 #include "redlock/detail/protocol/queue_scripts.hpp"
 #include "redlock/detail/protocol/reader_scripts.hpp"
 #include "redlock/detail/protocol/scripts.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
-inline constexpr std::array<const Script*, 20> every_script{
+inline constexpr std::array<const Script*, 21> every_script{
     &acquire_script,       &fenced_acquire_script, &adopt_script,  &commit_script,       &extend_script,
     &restore_script,       &release_script,        &enlist_script, &delist_script,       &peek_script,
     &vacancies_script,     &permit_delist_script,  &read_script,   &reader_adopt_script, &share_script,
-    &reader_commit_script, &reader_extend_script,  &leave_script,  &will_script,         &watch_script};
+    &reader_commit_script, &reader_extend_script,  &leave_script,  &will_script,         &watch_script,
+    &bundle_script};
 
 static_assert(
     [] {

@@ -15,6 +15,7 @@
 #include "redlock/detail/protocol/every_script.hpp"
 #include "redlock/detail/protocol/mark.hpp"
 #include "redlock/detail/protocol/meta_scripts.hpp"
+#include "redlock/detail/testing/model_bundle.hpp"
 #include "redlock/detail/testing/model_channels.hpp"
 #include "redlock/detail/testing/model_meta.hpp"
 #include "redlock/detail/testing/model_scripts.hpp"
@@ -33,13 +34,13 @@ class ModelRedis {
     };
 
     /// Runs one command at the given wall-clock time. A script whose first write is refused has no effect.
-    ModelReply execute(Words words, std::int64_t wall_us, std::string_view write_refusal = {}) try {
+    ModelReply execute(Words words, std::int64_t wall_us, std::string_view write_refusal = {}) {
         store_.set_time(wall_us);
         store_.refuse_writes(write_refusal);
-        if (is_write(words[0]) && !write_refusal.empty()) throw ModelStore::WriteRefused{};
-        return dispatch(words);
-    } catch (const ModelStore::WriteRefused&) {
-        return ModelReply::error(store_.write_refusal());
+        if (!is_bundle(words) || !known_[bundle_script.index]) return execute_one(words);
+        ModelReply reply{ModelReply::Kind::array};
+        for (const auto& member : members_of(words)) reply.members.push_back(execute_one(member));
+        return reply;
     }
 
     /// What INFO shows of the server's past.
@@ -98,10 +99,17 @@ class ModelRedis {
    private:
     using Entry = ModelStore::Entry;
 
+    ModelReply execute_one(Words words) try {
+        if (is_write(words[0]) && !store_.write_refusal().empty()) throw ModelStore::WriteRefused{};
+        return dispatch(words);
+    } catch (const ModelStore::WriteRefused&) {
+        return ModelReply::error(store_.write_refusal());
+    }
+
     ModelReply dispatch(Words words) {
         if (!may_use_queues_ && names_queue(words)) return not_permitted();
         const std::string_view name = words[0];
-        if (name == "EVALSHA" && words.size() >= 3) return evalsha(words);
+        if ((name == "EVALSHA" || name == member_command) && words.size() >= 3) return evalsha(words);
         if (name == "EVAL" && words.size() >= 3) return eval(words);
         if (name == "SCRIPT" && words.size() == 3 && words[1] == "LOAD") return load(words[2]);
         if (name == "SET" && words.size() >= 3) return set(words);
@@ -221,7 +229,7 @@ class ModelRedis {
 
     ModelReply evalsha(Words words) {
         for (std::size_t i = 0; i < every_script.size(); ++i) {
-            if (words[1] != sha1_of(*every_script[i]) || !known_[i]) continue;
+            if (words[1] != sha1_of(*every_script[i]) || (!known_[i] && words[0] != member_command)) continue;
             return ModelScripts{store_, channels_, may_use_queues_}.run(*every_script[i], words.subspan(2));
         }
         return ModelReply::error("NOSCRIPT No matching script. Please use EVAL.");
@@ -237,7 +245,7 @@ class ModelRedis {
             if (words[1] == lists_text) return meta.lists(words.subspan(4));
         }
         for (std::size_t i = 0; i < every_script.size(); ++i) {
-            if (words[1] != text_of(*every_script[i])) continue;
+            if (words[1] != text_of(*every_script[i]) || every_script[i] == &bundle_script) continue;
             known_[i] = true;
             return ModelScripts{store_, channels_, may_use_queues_}.run(*every_script[i], words.subspan(2));
         }

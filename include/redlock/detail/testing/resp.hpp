@@ -21,9 +21,10 @@ struct ModelReply {
     std::int64_t integer = 0;
     std::string text{};
     std::vector<std::int64_t> elements{};
-    bool are_texts = false;  ///< the elements are sent as strings
-    bool has_text = false;   ///< the array starts with `text`
-    bool is_status = false;  ///< the text is sent as a status
+    bool are_texts = false;             ///< the elements are sent as strings
+    bool has_text = false;              ///< the array starts with `text`
+    bool is_status = false;             ///< the text is sent as a status
+    std::vector<ModelReply> members{};  ///< the elements of the reply to a bundle
 
     [[nodiscard]] static ModelReply ok() { return {.kind = Kind::text, .text = "OK", .is_status = true}; }
     [[nodiscard]] static ModelReply number(std::int64_t value) { return {Kind::integer, value, {}, {}}; }
@@ -86,9 +87,10 @@ struct ModelReply {
         case Kind::error: return resp_of_error(reply.text);
         case Kind::text: return reply.is_status ? "+" + reply.text + "\r\n" : resp_of_bulk(reply.text);
         case Kind::array: {
-            const std::size_t size = reply.elements.size() + (reply.has_text ? 1 : 0);
+            const std::size_t size = reply.elements.size() + reply.members.size() + (reply.has_text ? 1 : 0);
             std::string bytes = "*" + std::to_string(size) + "\r\n";
             if (reply.has_text) bytes += resp_of_bulk(reply.text);
+            for (const ModelReply& member : reply.members) bytes += resp_of(member);
             for (const std::int64_t element : reply.elements) {
                 bytes += reply.are_texts ? resp_of_bulk(std::to_string(element)) : resp_of_number(element);
             }

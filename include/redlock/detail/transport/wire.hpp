@@ -12,6 +12,7 @@
 #include <memory_resource>
 #include <new>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -64,8 +65,9 @@ class ReplyReader {
     enum class Next : std::uint8_t { reply, none, malformed };
 
     /// The limit per reply, including nested arrays. An array is allocated as soon as its header arrives, so
-    /// a huge one would stall the driver. The limit is enough for any reply to a lock of 1,024 resources.
-    static constexpr std::size_t max_elements = 8192;
+    /// a huge one would stall the driver. The limit is enough for any reply to a lock of 1,024 resources,
+    /// or to a bundle whose releases each notify 100 waiters.
+    static constexpr std::size_t max_elements = 16384;
 
     ReplyReader() {
         if (!reader_) return;
@@ -213,14 +215,23 @@ class ReplyReader {
     return hiredis::text_of(*reply.element[2]);
 }
 
-/// Converts a reply, and stores the elements of an array in `elements`.
+/// Converts a reply, and stores the elements of an array in `elements`, and then those of its own arrays.
 [[nodiscard]] inline Reply plain_of(const redisReply& reply, std::vector<Reply>& elements) {
-    Reply plain = plain_of(reply);
+    const auto elements_of = [](const redisReply& array) {
+        return std::span{array.element, array.type == REDIS_REPLY_ARRAY ? array.elements : 0};
+    };
+    const auto add_elements = [&](const redisReply& array) {
+        for (const redisReply* const element : elements_of(array)) elements.push_back(plain_of(*element));
+        return std::span{elements}.last(elements_of(array).size());
+    };
+    std::size_t count = 0;
+    for (const redisReply* const element : elements_of(reply)) count += 1 + elements_of(*element).size();
     elements.clear();
-    for (std::size_t i = 0; plain.kind == Reply::Kind::array && i < reply.elements; ++i) {
-        elements.push_back(plain_of(*reply.element[i]));
-    }
-    plain.elements = elements;
+    elements.reserve(count);  // so that none moves
+    Reply plain = plain_of(reply);
+    plain.elements = add_elements(reply);
+    for (std::size_t i = 0; i < plain.elements.size(); ++i)
+        elements[i].elements = add_elements(*reply.element[i]);
     return plain;
 }
 

@@ -1,52 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-// How a thread waits for another: it spins briefly, or parks on a condition variable.
+// How a thread waits for another that will be done in a moment.
 #pragma once
 
-#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
-#include <list>
 #include <mutex>
 #include <thread>
-#include <vector>
 
-#include "redlock/detail/base/assert.hpp"
 #include "redlock/version.hpp"
 
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
-
-/// Lends condition variables. A thread cannot park on one of its own: the notifier may still be using it
-/// after the parked call has returned. The owner's mutex guards the lot.
-class ParkingLot {
-   public:
-    [[nodiscard]] std::condition_variable& borrow() {
-        if (free_.empty()) {
-            free_.reserve(spots_.size() + 1);  // so that give_back() does not allocate
-            return spots_.emplace_back();
-        }
-        std::condition_variable* const spot = free_.back();
-        free_.pop_back();
-        return *spot;
-    }
-
-    void give_back(std::condition_variable& spot) noexcept {
-        REDLOCK_ASSERT(free_.size() < spots_.size());
-        free_.push_back(&spot);
-    }
-
-    /// Returns how long a thread sleeps between two checks: `interval`, or longer if many are parked. All of
-    /// them together then check once a millisecond, so they cannot starve the thread that they wait for.
-    [[nodiscard]] std::chrono::nanoseconds paced(std::chrono::nanoseconds interval) const noexcept {
-        const std::chrono::milliseconds turn_of_all{std::ssize(spots_) - std::ssize(free_)};
-        return std::max<std::chrono::nanoseconds>(interval, turn_of_all);
-    }
-
-   private:
-    std::list<std::condition_variable> spots_;
-    std::vector<std::condition_variable*> free_;
-};
 
 /// Spins for an event that usually comes sooner than a thread could sleep and wake. On a busy machine one
 /// yield costs a whole time slice, so after a slow yield nobody spins for a while. Thread-safe.

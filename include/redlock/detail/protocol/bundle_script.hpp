@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+// A *bundle*: several plain acquires and releases in one script, which costs a node about half as much (R84).
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <string_view>
+
+#include "redlock/detail/protocol/lua.hpp"
+#include "redlock/detail/protocol/scripts.hpp"
+
+namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
+
+/// KEYS: the resources to acquire, those to release, and the counters of the former. No resource occurs
+/// twice. ARGV[1] has all arguments in MessagePack, because a node spends as much on two arguments as on a
+/// command: the number of acquires and their largest proposal; the token, ttl, fence_ttl and proposal of each
+/// acquire; the token and the queue, or false, of each release.
+///
+/// Returns the reply of each member. Like a fast path, the bundle serves only resources in their usual state.
+/// For any other it calls that member's own script. Acquires come first, because a node that is out of memory
+/// allows all writes after the first.
+inline constexpr std::string_view bundle_text = R"(
+local try, keys, args, replies = redis.pcall, KEYS, {cmsgpack.unpack(ARGV[1])}, {}
+local acquires, find = args[1], string.find
+local members = #keys - acquires
+local function alone(script, ...)
+  local ok, reply = pcall(script, ...)
+  return ok and reply or {err = tostring(type(reply) == 'table' and reply.err or reply)}
+end
+local seconds = acquires > 0 and try('TIME')[1]
+local is_below_cap = seconds and args[2] + 0 <= (seconds + 86400) * 1000000
+for i = 1, acquires do
+  local key, counter, at = keys[i], keys[members + i], 4 * i
+  local token, ttl, fence_ttl, proposal = args[at - 1], args[at], args[at + 1], args[at + 2]
+  local old = try('GET', counter)
+  local left = not old and -2
+      or #old == #proposal and old < proposal and find(old, '^%d+$') and try('PTTL', counter)
+  if is_below_cap and tonumber(left) and try('SET', key, token, 'NX', 'GET', 'PX', ttl) == false then
+    set_counter(counter, left, proposal, fence_ttl)
+    replies[i] = proposal
+  else
+    replies[i] = alone(acquire, {key, counter}, {token, ttl, fence_ttl, proposal})
+  end
+end
+local queues, ours, before = {}, {}, 2 * acquires + 2
+for i = acquires + 1, members do queues[#queues + 1] = args[before + 2 * i] or nil end
+local nobody_waits = not queues[1] or try('EXISTS', unpack(queues)) == 0
+for i = acquires + 1, members do
+  local key, token = keys[i], args[before + 2 * i - 1]
+  if nobody_waits and try('GET', key) == token then
+    ours[#ours + 1] = key
+  else
+    replies[i] = alone(release, {key}, {token, args[before + 2 * i] or nil})
+  end
+end
+local freed = ours[1] and try('DEL', unpack(ours))
+for i = acquires + 1, members do replies[i] = replies[i] or freed == #ours and 1 or freed end
+return replies)";
+
+inline constexpr Script bundle_script = [] {
+    Script bundle{20, {lua::set_counter}};
+    std::size_t count = 1;
+    const auto define = [&](std::string_view head, const Script& body) {
+        bundle.parts.at(count++) = head;
+        for (const std::string_view part : body.parts) {
+            if (!part.empty() && part != lua::set_counter) bundle.parts.at(count++) = part;
+        }
+    };
+    define("\nlocal function acquire(KEYS, ARGV)", fenced_acquire_script);
+    define("\nend\nlocal function release(KEYS, ARGV)", release_script);
+    define("\nend", {0, {bundle_text}});
+    return bundle;
+}();
+
+}}}  // namespace redlock::detail
