@@ -39,6 +39,7 @@ class Setting {
     [[nodiscard]] Options options() const {
         Options options;
         if (which_ == "tls") options.tls = openssl_tls({.ca_file = files_.file("ca")});
+        if (which_ == "no-log") options.observer = nullptr;
         return options;
     }
 

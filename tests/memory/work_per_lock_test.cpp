@@ -18,6 +18,7 @@
 #include "memory/system_calls.hpp"
 #include "redlock/async.hpp"
 #include "redlock/detail/base/recycler.hpp"
+#include "redlock/detail/platform/parking_lot.hpp"
 #include "redlock/will.hpp"
 #include "support/will_folder.hpp"
 
@@ -128,15 +129,15 @@ TEST(WorkPerLock, A_blocking_caller_allocates_at_most_fifteen_times) {
     for (const bool is_fenced : {false, true}) EXPECT_LE(allocations_of(blocking, cluster, is_fenced), 15);
 }
 
-// The events of an attempt, a grant and a release are built even if the log does not write them.
-TEST(WorkPerLock, The_default_log_adds_at_most_sixteen_allocations) {
+// It is the frame of the task that would report a failure.
+TEST(WorkPerLock, The_default_log_adds_one_allocation_to_a_blocking_call) {
     Cluster cluster{5};
-    EXPECT_LE(allocations_of(coroutines(1), cluster, true, patient()), 3 + 16);
-    EXPECT_LE(allocations_of(blocking, cluster, true, patient()), 15 + 16);
+    EXPECT_EQ(allocations_of(coroutines(1), cluster, true, patient()), 3);
+    EXPECT_LE(allocations_of(blocking, cluster, true, patient()), 15 + 1);
 }
 
 // With one node, the number of polls does not depend on the order of the replies.
-TEST(WorkPerLock, A_round_is_one_send_one_poll_and_one_recv_however_many_coroutines_share_it) {
+TEST(WorkPerLock, A_round_is_one_send_one_poll_and_one_recv_although_coroutines_share_it) {
     const Cluster cluster{1};
     const std::vector<SystemCalls> alone = system_calls_of(blocking, cluster);
     if (alone.empty()) GTEST_SKIP() << "this system does not allow ptrace";
@@ -146,7 +147,26 @@ TEST(WorkPerLock, A_round_is_one_send_one_poll_and_one_recv_however_many_corouti
     EXPECT_FALSE(std::ranges::all_of(alone, was_slow));
     EXPECT_EQ(usual(alone), with_tokens(1));
     EXPECT_EQ(usual(system_calls_of(coroutines(1), cluster)), with_tokens(1));
-    EXPECT_EQ(usual(system_calls_of(coroutines(16), cluster)), with_tokens(16));
+    EXPECT_EQ(usual(system_calls_of(coroutines(3), cluster)), with_tokens(3));
+}
+
+TEST(WorkPerLock, Half_of_the_coroutines_write_before_the_others_are_resumed) {
+    const std::vector<SystemCalls> all = system_calls_of(coroutines(16), Cluster{1});
+    if (all.empty()) GTEST_SKIP() << "this system does not allow ptrace";
+    EXPECT_EQ(usual(all).at("send"), 2 * 2);
+}
+
+TEST(WorkPerLock, One_system_call_wakes_32_threads) {
+    const std::vector<SystemCalls> all = system_calls_between_marks([] {
+        redlock::detail::ParkingLot lot;
+        std::vector<redlock::detail::Spot*> spots;
+        while (spots.size() < 64) spots.push_back(&lot.borrow());
+        mark();
+        redlock::detail::Spot::notify_all(spots);
+        mark();
+    });
+    if (all.empty()) GTEST_SKIP() << "this system does not allow ptrace";
+    EXPECT_EQ(all.back(), (SystemCalls{{"futex", 2}}));
 }
 
 TEST(WorkPerLock, Five_nodes_take_ten_sends_and_no_other_kind_of_call) {

@@ -712,6 +712,8 @@ class Planner {
     void draw_flocks() {
         Random random{plan_.seed, 5006};
         plan_.flock_size = static_cast<std::uint32_t>(random.one_in(16) ? 40 : random.between(3, 8));
+        if (plan_.options.backlog < Plan{}.options.backlog)
+            plan_.flock_size = 0;  // it would wait for slots (R37)
         for (bool& refuses : plan_.refuses_bundles) refuses = random.one_in(8);
         for (const Kind kind : {Kind::flush_scripts, Kind::reset, Kind::half_reset}) {
             if (random.one_in(3)) add(kind, random.between(1, 4));

@@ -75,6 +75,51 @@ TEST(CombinedObserver, serves_each_observer_even_if_another_throws) {
     EXPECT_EQ(first->lines(), second->lines());
 }
 
+struct WithoutRoutine : RecorderPerCall {
+    [[nodiscard]] bool wants_routine() const noexcept override { return false; }
+    std::shared_ptr<Observer> observer_for_call() override {
+        return follows_calls ? RecorderPerCall::observer_for_call() : nullptr;
+    }
+    bool follows_calls = false;
+};
+
+TEST(Routine, an_observer_that_declines_it_hears_only_of_trouble) {
+    const auto seen = std::make_shared<WithoutRoutine>();
+    {
+        World world{3};
+        Options options = plain_options();
+        options.observer = seen;
+        auto locks = connect_to(world, options);
+        auto lock = locks.try_lock("a", 10s);
+        EXPECT_EQ(locks.try_lock("a", 10s).error(), errc::contended);
+        EXPECT_TRUE(lock->extend(10s));
+        EXPECT_TRUE(lock->unlock());
+        lock = locks.try_lock("a", 10s);
+        for (std::size_t i = 0; i < world.size(); ++i) world.erase(i, "a");
+        EXPECT_EQ(lock->extend(10s).error(), errc::lost);
+    }
+    ASSERT_TRUE(seen->hears("closed"));
+    for (const char* routine : {"attempt", "acquired", "not_acquired", "extended ok", "released"})
+        EXPECT_EQ(seen->count(routine), 0U) << routine;
+    EXPECT_EQ(seen->count("extended"), 1U);
+    EXPECT_EQ(seen->count("lost"), 1U);
+}
+
+TEST(Routine, the_observer_of_a_call_gets_it_anyway) {
+    const auto seen = std::make_shared<WithoutRoutine>();
+    seen->follows_calls = true;
+    lock_a_and_b(seen);
+    ASSERT_TRUE(seen->hears("closed"));
+    EXPECT_EQ(seen->calls.at(0)->lines().size(), 4U);
+}
+
+TEST(Routine, is_wanted_by_a_debug_log_and_by_a_combination_with_one) {
+    const auto log = [](Level least) { return log_to([](Level, std::string_view) {}, least); };
+    EXPECT_FALSE(Options{}.observer->wants_routine());
+    EXPECT_FALSE(combine_observers({log(Level::info), log(Level::error)})->wants_routine());
+    EXPECT_TRUE(combine_observers({log(Level::info), log(Level::debug)})->wants_routine());
+}
+
 TEST(CombinedObserver, gives_the_status_only_to_those_that_want_it) {
     struct StatusCounter : Observer {
         explicit StatusCounter(bool wanted) : is_wanted{wanted} {}

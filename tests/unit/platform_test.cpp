@@ -9,7 +9,10 @@
 #include <array>
 #include <cerrno>
 #include <chrono>
+#include <deque>
+#include <mutex>
 #include <optional>
+#include <thread>
 #include <vector>
 
 #ifdef __linux__
@@ -27,12 +30,14 @@ using namespace std::chrono_literals;
 
 #ifdef __linux__
 struct Linux {
+    using Spot = redlock::detail::on_linux::Spot;
     using WakeUp = redlock::detail::on_linux::WakeUp;
     using OuterHandle = redlock::detail::on_linux::OuterHandle;
     static constexpr auto wait = redlock::detail::on_linux::wait;
 };
 #endif
 struct Posix {
+    using Spot = redlock::detail::on_posix::Spot;
     using WakeUp = redlock::detail::on_posix::WakeUp;
     using OuterHandle = redlock::detail::on_posix::OuterHandle;
     static constexpr auto wait = redlock::detail::on_posix::wait;
@@ -64,6 +69,46 @@ using Platforms = ::testing::Types<Linux, Posix>;
 using Platforms = ::testing::Types<Posix>;
 #endif
 TYPED_TEST_SUITE(Platform, Platforms, );
+
+TYPED_TEST(Platform, a_spot_times_out) {
+    typename TypeParam::Spot spot{nullptr};
+    std::mutex mutex;
+    std::unique_lock lock{mutex};
+    const auto until = std::chrono::steady_clock::now() + 5ms;
+    while (spot.wait(lock, until)) {
+    }
+    EXPECT_GE(std::chrono::steady_clock::now(), until);
+    EXPECT_TRUE(lock.owns_lock());
+}
+
+TYPED_TEST(Platform, notify_all_wakes_each_spot_of_several_futexes) {
+    using Spot = TypeParam::Spot;
+    constexpr std::size_t count = 70;
+    std::deque<Spot> spots;
+    std::mutex mutex;
+    std::size_t asleep = 0;
+    std::size_t timeouts = 0;
+    bool is_over = false;
+    std::vector<Spot*> all;
+    std::vector<std::thread> threads;
+    for (std::size_t i = 0; i < count; ++i) {
+        all.push_back(&spots.emplace_back(all.empty() ? nullptr : all.back()));
+        threads.emplace_back([&, spot = all.back()] {
+            std::unique_lock lock{mutex};
+            ++asleep;
+            while (!is_over)
+                timeouts += spot->wait(lock, std::chrono::steady_clock::now() + patience) ? 0U : 1U;
+        });
+    }
+    EXPECT_TRUE(eventually(patience, [&] {
+        const std::lock_guard lock{mutex};
+        return is_over = asleep == count;
+    }));
+    std::swap(all[1], all[count - 1]);
+    Spot::notify_all(all);
+    for (std::thread& thread : threads) thread.join();
+    EXPECT_EQ(timeouts, 0U);
+}
 
 TYPED_TEST(Platform, one_clear_undoes_any_number_of_wakes) {
     const typename TypeParam::WakeUp wake_up;

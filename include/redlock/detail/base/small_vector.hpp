@@ -71,6 +71,10 @@ class SmallVector {
         ::new (data_ + size_) T(std::move(value));
         ++size_;
     }
+    /// Unlike clear(), it keeps the memory.
+    void truncate(std::size_t count) noexcept {
+        while (size_ > count) pop_back();
+    }
     void pop_back() noexcept { data_[checked_index(--size_, data_, capacity_)].~T(); }
 
     /// The values must not be this vector's own.

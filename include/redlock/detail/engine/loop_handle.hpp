@@ -24,7 +24,7 @@ class LoopHandle {
 
     void on_poll() noexcept {
         is_active = true;
-        is_signalled_ = false;
+        if (std::exchange(is_signalled_, false)) transport_.clear_signal();
     }
 
     /// Makes the descriptor readable. This is needed even during a poll(), because a coroutine may run a

@@ -40,7 +40,6 @@ class OuterLoop {
 
     /// Does all work that needs no waiting, including callbacks, or leaves it to the current driver.
     void poll() noexcept {
-        engine_.transport().clear_signal();
         Lock lock{engine_.mutex_};
         engine_.loop_.on_poll();
         ++engine_.election_.runners;

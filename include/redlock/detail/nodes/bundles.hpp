@@ -61,11 +61,11 @@ class Bundles {
     }
 
     /// Returns the request for the members, and remembers that they share one reply.
-    [[nodiscard]] RequestWriter bundle(std::span<const RoundPtr> members) {
+    [[nodiscard]] std::string_view bundle(std::span<const RoundPtr> members) {
         SmallVector<const Command*, bundle_max> commands;
         for (const RoundPtr& member : members) commands.push_back(&member->command);
         unanswered_.push_back({members.front().get(), members.size()});
-        return bundle_request(commands);
+        return writer_.write(commands);
     }
 
     [[nodiscard]] bool awaits_reply() const noexcept { return !unanswered_.empty(); }
@@ -77,7 +77,7 @@ class Bundles {
     }
 
    private:
-    struct Sent {
+    struct Unanswered {
         const Round* first = nullptr;
         std::size_t size = 0;
     };
@@ -86,7 +86,8 @@ class Bundles {
         return round->command.kind() == Command::Kind::acquire;
     }
 
-    Ring<Sent> unanswered_;
+    BundleWriter writer_;
+    Ring<Unanswered> unanswered_;
 };
 
 }}}  // namespace redlock::detail

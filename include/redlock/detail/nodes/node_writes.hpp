@@ -53,7 +53,7 @@ inline void Node::write_collected(std::span<const RoundPtr> rounds, bool as_bund
     if (as_bundle) {
         REDLOCK_MARK("bundle", true);
         if (forms_.needs_load_first(&bundle_script)) send_own(load_command(bundle_script));
-        send(bundles_.bundle(rounds).finish());
+        send(bundles_.bundle(rounds));
     }
     for (const RoundPtr& round : rounds) {
         if (!as_bundle) send(round->command.bytes());

@@ -23,54 +23,56 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 inline constexpr std::size_t bundle_min = 3;
 inline constexpr std::size_t bundle_max = 32;
 
-namespace message_pack {
-
-inline constexpr char no = '\xC2';
-inline constexpr char text = '\xDB';  ///< its size follows in four bytes, the highest first
-
-inline void append(std::string& packed, std::string_view value) {
-    const auto byte = [&](unsigned shift) { return static_cast<char>(value.size() >> shift); };
-    const std::array head{text, byte(24), byte(16), byte(8), byte(0)};
-    packed.append(head.data(), head.size()).append(value);
-}
-
-}  // namespace message_pack
+inline constexpr char message_pack_false = '\xC2';
+inline constexpr char message_pack_text = '\xDB';  ///< its size follows in four bytes, the highest first
 
 /// Returns the resource of a command that may be a member.
 [[nodiscard]] inline std::string_view resource_of(const Command& member) noexcept {
     return member.first_arguments<4>()[3];
 }
 
-/// Builds the request for these members, whose acquires must come first.
-[[nodiscard]] inline RequestWriter bundle_request(std::span<const Command* const> members) {
-    const auto is_acquire = [](const Command* member) { return member->kind() == Command::Kind::acquire; };
-    const auto acquires = std::ranges::count_if(members, is_acquire);
-    RequestWriter writer;
-    writer.arg("EVALSHA").arg(sha1_of(bundle_script)).arg(std::ssize(members) + acquires);
-    SmallVector<std::string_view, bundle_max> counters;
-    std::string_view largest;
-    std::string arguments;
-    arguments.reserve(members.size() * members.front()->bytes().size());
-    for (const Command* const member : members) {
-        const auto words = member->first_arguments<9>();  // see acquire_command() and release_command()
-        writer.arg(words[3]);
-        if (is_acquire(member)) {
-            counters.push_back(words[4]);
-            for (const std::string_view word : std::span{words}.subspan<5>())
-                message_pack::append(arguments, word);
-            if (std::pair{largest.size(), largest} < std::pair{words[8].size(), words[8]}) largest = words[8];
-        } else {
-            message_pack::append(arguments, words[4]);
-            words[5].empty() ? arguments.push_back(message_pack::no)
-                             : message_pack::append(arguments, words[5]);
+/// Reuses its memory for each bundle.
+class BundleWriter {
+   public:
+    /// Returns the request for these members, whose acquires must come first. It lasts until the next call.
+    [[nodiscard]] std::string_view write(std::span<const Command* const> members) {
+        const auto is_acquire = [](const Command* member) {
+            return member->kind() == Command::Kind::acquire;
+        };
+        const auto acquires = std::ranges::count_if(members, is_acquire);
+        request_.clear();
+        request_.arg("EVALSHA").arg(sha1_of(bundle_script)).arg(std::ssize(members) + acquires);
+        packed_.assign(1, static_cast<char>(acquires));
+        SmallVector<std::string_view, bundle_max> counters;
+        std::string_view largest = "0";
+        for (const Command* const member : members) {
+            const auto words = member->first_arguments<9>();  // see acquire_command() and release_command()
+            request_.arg(words[3]);
+            if (is_acquire(member)) {
+                counters.push_back(words[4]);
+                for (const std::string_view word : std::span{words}.subspan<5>()) pack(word);
+                if (std::pair{largest.size(), largest} < std::pair{words[8].size(), words[8]})
+                    largest = words[8];
+            } else {
+                pack(words[4]);
+                words[5].empty() ? packed_.push_back(message_pack_false) : pack(words[5]);
+            }
         }
+        pack(largest);
+        for (const std::string_view counter : counters) request_.arg(counter);
+        return request_.arg(packed_).finish();
     }
-    for (const std::string_view counter : counters) writer.arg(counter);
-    std::string head(1, static_cast<char>(acquires));
-    message_pack::append(head, largest);
-    writer.arg(arguments.insert(0, head));
-    return writer;
-}
+
+   private:
+    void pack(std::string_view text) {
+        const auto byte = [&](unsigned shift) { return static_cast<char>(text.size() >> shift); };
+        const std::array head{message_pack_text, byte(24), byte(16), byte(8), byte(0)};
+        packed_.append(head.data(), head.size()).append(text);
+    }
+
+    RequestWriter request_;
+    std::string packed_;
+};
 
 /// Returns true if the node may answer the members although it has not answered their bundle. It may forbid
 /// one of the keys, keep them in different slots, or lack cmsgpack. The errors below would meet each member.

@@ -12,9 +12,11 @@
 namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 
 /// KEYS: the resources to acquire, those to release, and the counters of the former. No resource occurs
-/// twice. ARGV[1] has all arguments in MessagePack, because a node spends as much on two arguments as on a
-/// command: the number of acquires and their largest proposal; the token, ttl, fence_ttl and proposal of each
-/// acquire; the token and the queue, or false, of each release.
+/// twice. ARGV[1] has all arguments in MessagePack, because two arguments cost a node as much as a command:
+///   - the number of acquires;
+///   - the token, ttl, fence_ttl and proposal of each acquire;
+///   - the token of each release, and its queue or false;
+///   - the largest proposal.
 ///
 /// Returns the reply of each member. Like a fast path, the bundle serves only resources in their usual state.
 /// For any other it calls that member's own script. Acquires come first, because a node that is out of memory
@@ -28,10 +30,10 @@ local function alone(script, ...)
   return ok and reply or {err = tostring(type(reply) == 'table' and reply.err or reply)}
 end
 local seconds = acquires > 0 and try('TIME')[1]
-local is_below_cap = seconds and args[2] + 0 <= (seconds + 86400) * 1000000
+local is_below_cap = seconds and args[#args] + 0 <= (seconds + 86400) * 1000000
 for i = 1, acquires do
   local key, counter, at = keys[i], keys[members + i], 4 * i
-  local token, ttl, fence_ttl, proposal = args[at - 1], args[at], args[at + 1], args[at + 2]
+  local token, ttl, fence_ttl, proposal = args[at - 2], args[at - 1], args[at], args[at + 1]
   local old = try('GET', counter)
   local left = not old and -2
       or #old == #proposal and old < proposal and find(old, '^%d+$') and try('PTTL', counter)
@@ -42,7 +44,7 @@ for i = 1, acquires do
     replies[i] = alone(acquire, {key, counter}, {token, ttl, fence_ttl, proposal})
   end
 end
-local queues, ours, before = {}, {}, 2 * acquires + 2
+local queues, ours, before = {}, {}, 2 * acquires + 1
 for i = acquires + 1, members do queues[#queues + 1] = args[before + 2 * i] or nil end
 local nobody_waits = not queues[1] or try('EXISTS', unpack(queues)) == 0
 for i = acquires + 1, members do

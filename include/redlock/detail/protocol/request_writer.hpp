@@ -21,6 +21,13 @@ class RequestWriter {
    public:
     RequestWriter() { bytes_.append(std::array<char, header_room>{}); }
 
+    /// Begins another request, and keeps the memory.
+    void clear() {
+        bytes_.truncate(header_room);
+        count_ = 0;
+        secrets_ = {};
+    }
+
     [[gnu::noinline]] RequestWriter& arg(std::string_view text) {
         begin_argument(text.size());
         bytes_.append(text);

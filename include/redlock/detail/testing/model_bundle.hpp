@@ -27,7 +27,7 @@ inline constexpr std::string_view member_command = "EVALSHA in a bundle";
     const std::size_t acquires = static_cast<unsigned char>(packed.front());
     std::vector<std::string_view> arguments;  // false becomes an empty one
     for (packed.remove_prefix(1); !packed.empty();) {
-        const std::size_t head = packed.front() == message_pack::text ? 5 : 1;
+        const std::size_t head = packed.front() == message_pack_text ? 5 : 1;
         std::size_t size = 0;
         for (const char byte : packed.substr(1, head - 1))
             size = size << 8U | static_cast<unsigned char>(byte);
@@ -39,7 +39,7 @@ inline constexpr std::string_view member_command = "EVALSHA in a bundle";
     if (keys.size() < 2 * acquires || arguments.size() != 1 + 2 * keys.size()) return {};
 
     std::vector<std::vector<std::string_view>> members(keys.size() - acquires);
-    auto next = arguments.begin() + 1;
+    auto next = arguments.begin();
     for (std::size_t i = 0; i < members.size(); ++i) {
         if (i < acquires) {
             members[i] = {member_command, sha1_of(fenced_acquire_script), "2", keys[i],
