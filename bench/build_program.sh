@@ -2,7 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # Builds OUT/VERSION/PROGRAM with optimisation, from the root of the checkout. VERSION is a commit, or `tree`.
 #
-#   bench/build_program.sh OUT VERSION FOLDER/PROGRAM.cpp
+#   bench/build_program.sh OUT VERSION FOLDER/PROGRAM.cpp [all]
+#
+# With `all`, the program may also use the C interface and TLS.
 set -euo pipefail
 
 out=$1 version=$2 source=$3
@@ -34,4 +36,10 @@ printf '#include "support/%s.cpp"\n' child_process cluster delay_proxy redis_cli
 compile "$out/support.cpp" "$out/support.o"
 compile "$root/src/redlock.cpp" "$out/$version/redlock.o"
 compile "$source" "$out/$version/$program.o"
-"${compiler[@]}" "$out/$version/"{redlock,"$program"}.o "$out/support.o" -lhiredis -pthread -o "$out/$version/$program"
+more=()
+if [[ ${4:-} == all ]]; then
+    compile tests/support/certificates.cpp "$out/certificates.o"
+    compile "$root/src/redlock_c.cpp" "$out/$version/redlock_c.o"
+    more=("$out/certificates.o" "$out/$version/redlock_c.o" -lssl -lcrypto)
+fi
+"${compiler[@]}" "$out/$version/"{redlock,"$program"}.o "$out/support.o" "${more[@]}" -lhiredis -pthread -o "$out/$version/$program"

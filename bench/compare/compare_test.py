@@ -105,6 +105,11 @@ class Measuring(unittest.TestCase):
                    for grants in ((1, 2, 3 * 10**9), (3,))]
         self.assertEqual(speed.contention(reports, 0, 2), (Sample(1.5), Sample(0.5), Sample(0)))
 
+    def test_a_process_that_retakes_the_lock_does_not_hide_a_waiter(self) -> None:
+        greedy = Report([Cycle(ms * 10**6, ms * 10**6, 0, 0) for ms in range(500)], ended_ns=1)
+        starved = Report([Cycle(0, 500 * 10**6, 0, 0)], ended_ns=1)
+        self.assertEqual(speed.waiters_p99_ms([greedy, starved]), Sample(500))
+
     def test_a_client_that_times_out_costs_nobody_their_locks(self) -> None:
         with (workers.started(worker("print('lock 0 1 2 3\\ndone 1 0 4')"), []) as (good,),
               workers.started(worker("print('lock 0 5 6 7\\nlock 8', end='')"), []) as (stuck,)):
@@ -139,10 +144,10 @@ class OneServer(unittest.TestCase):
                 for name, values in rates]
         return markdown_tables.one_server([row(rate_1=[1]), *rows]).split("\n")[2:]
 
-    def measured(self, deletions: int) -> Row:
+    def measured(self, requests: bytes) -> Row:
         """The client says that it has finished two locks."""
         release = ("import socket, sys, time; server = socket.create_connection(sys.argv[2][8:].split(':')); "
-                   f"server.sendall(b'DEL a\\r\\n' * {deletions} + b'QUIT\\r\\n'); server.makefile().read(); "
+                   f"server.sendall({requests!r} + b'QUIT\\r\\n'); server.makefile().read(); "
                    "print('done 2 0', time.monotonic_ns())")
         client = Row(self.way(OURS, *worker(release)))
         one_server.measure(one_server.Load(is_far=False, threads=8), client, speed.Setting(HERE, HERE, 0))
@@ -161,8 +166,10 @@ class OneServer(unittest.TestCase):
         self.assertIn("| locks/s | – | – | – | – | 90 | – |", self.lines((OURS, [90]))[0])
 
     def test_a_lock_counts_only_if_the_server_has_released_it(self) -> None:
-        self.assertGreater(self.measured(deletions=2).values("near_rate_8")[0], 0)
-        self.assertRaisesRegex(RuntimeError, "only 1 were released", self.measured, deletions=1)
+        take, free = b"SET a/1 x\r\n", b"DEL a/1\r\n"
+        self.assertGreater(self.measured(2 * (take + free)).values("near_rate_8")[0], 0)
+        self.assertRaisesRegex(RuntimeError, "after 2 writes; 0 are held", self.measured, take + free)
+        self.assertRaisesRegex(RuntimeError, "1 are held", self.measured, 4 * take)
 
 
 class Summary(unittest.TestCase):
@@ -173,13 +180,13 @@ class Summary(unittest.TestCase):
     def test_a_peer_has_its_best_figure_in_each_column(self) -> None:
         self.assertEqual(self.lines(row("peer", near_ms=[2], all_up=[500, 600, 700], all_up_changes=[400]),
                                     row("peer", "C++", "tuned", near_ms=[1], all_up=[550], all_up_changes=[5])),
-                         ["| peer 1.0 | 5 in memory | 1.0 | – | 600 (500–700) | – | 400 |"])
+                         ["| peer 1.0 | 5 in memory | 1.0 | – | 600 (500–700) | – | 400 | – |"])
 
     def test_this_library_gets_no_better_figure_from_other_settings(self) -> None:
         others = [row(OURS, "C++", settings, rate_64=[99])
                   for settings in ("no fencing, no notices", "a will", "the scope ends")]
         self.assertEqual(self.lines(row(rate_64=[10]), row(RELEASE, rate_64=[99]), *others),
-                         [f"| {OURS} | 5 in memory | – | 10 | – | – | – |"])
+                         [f"| {OURS} | 5 in memory | – | 10 | – | – | – | – |"])
 
     def test_a_peer_stops_only_if_it_does_so_with_all_settings(self) -> None:
         stuck = row("peer")
@@ -188,7 +195,8 @@ class Summary(unittest.TestCase):
         self.assertIn("| 70 |", self.lines(stuck, row("peer", "C++", "tuned", one_hung=[70]))[0])
 
     def test_one_run_fills_each_cell_of_the_chart(self) -> None:
-        figures = {"new-names": ["rate_64"], "one-name": ["near_ms", "all_up", "all_up_changes", "one_hung"],
+        figures = {"new-names": ["rate_64"], "one-name": ["near_ms", "all_up", "all_up_changes", "one_hung",
+                                                          "all_up_p99_ms"],
                    "holders": ["after_kill_ms"], ONE_SERVER: ["near_rate_64"]}
         rows = [Row(way, "1.0", {figure: [Sample(1)] for part in way.parts for figure in figures[part]})
                 for way in all_ways(HERE, HERE, "")]

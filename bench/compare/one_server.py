@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Measures how fast threads lock new names on one server, near and far."""
+"""Measures how fast callers lock new names on one server, near and far."""
 
 import contextlib
 import time
@@ -22,15 +22,17 @@ class Load(NamedTuple):
 
     def title(self) -> str:
         if self.threads > 1:
-            return f"{'away, ' * self.is_far}{self.threads} threads"
-        return f"{DELAY_US / 1000:g} ms away, 1 thread" if self.is_far else "loopback, 1 thread"
+            return f"{'away, ' * self.is_far}{self.threads} callers"
+        return f"{DELAY_US / 1000:g} ms away, 1 caller" if self.is_far else "loopback, 1 caller"
 
 
 LOADS = [Load(is_far, threads) for is_far in (False, True) for threads in (1, 8, 64)]
 
 
 def measure(load: Load, row: Row, setting: speed.Setting) -> None:
-    """Measures one repetition on a new server. Raises if the server has not run a release for each lock."""
+    """Measures one repetition on a new server. Raises unless the server has set and deleted each lock."""
+    if load.threads == 1 and row.way.shares_thread:
+        return
     server = row.way.servers
     with server.running(setting.out), contextlib.ExitStack() as stack:
         uris = server.uris()
@@ -41,10 +43,10 @@ def measure(load: Load, row: Row, setting: speed.Setting) -> None:
         workers = stack.enter_context(started(row.way.command, uris, callers=load.threads))
         row.version = workers[0].version
         warm_up(workers, "new", speed.warm_up_s(row, setting))
-        released_before = servers.deletions(server.ports[0])
+        writes_before, _ = servers.writes_and_locks(server.ports[0])
         began_ns = time.monotonic_ns()
         report, = run(workers, "new", setting.seconds)
-        released = servers.deletions(server.ports[0]) - released_before
-    if released < report.locks:
-        raise RuntimeError(f"{report.locks} locks were counted, but only {released} were released")
+        writes, held = servers.writes_and_locks(server.ports[0])
+    if held or writes - writes_before < 2 * report.locks:
+        raise RuntimeError(f"{report.locks} locks were counted, after {writes - writes_before} writes; {held} are held")
     row.add(load.figure(), speed.rate_of(report, began_ns))

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// This library with the default options and a thread per caller, for one_server.py. The first argument
-// says how a lock is released: "scope" or "unlock".
+// This library with the default options, for one_server.py. The first argument is "coroutines", or says how a
+// thread releases its lock: "scope" or "unlock".
 #include <chrono>
+#include <cstddef>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -9,6 +10,7 @@
 #include <redlock/redlock.hpp>
 
 #include "../optimised.hpp"
+#include "../together.hpp"
 #include "worker.hpp"
 
 namespace {
@@ -18,7 +20,8 @@ using redlock::bench::Order;
 
 class Client {
    public:
-    Client(std::string_view uris, bool calls_unlock) : locks_{uris}, calls_unlock_{calls_unlock} {}
+    Client(std::string_view uris, std::string_view way)
+        : locks_{uris}, calls_unlock_{way == "unlock"}, has_coroutines_{way == "coroutines"} {}
 
     redlock::Lock lock(const std::string& resource) { return locks_.try_lock(resource, 10s).value(); }
 
@@ -28,7 +31,14 @@ class Client {
     }
 
     void cycle_together(int callers, Order& order) {
-        redlock::bench::cycle_on_threads(*this, callers, order);
+        if (!has_coroutines_) return redlock::bench::cycle_on_threads(*this, callers, order);
+        redlock::bench::run_together(locks_, static_cast<std::size_t>(callers), [&](std::size_t) -> redlock::Task<> {
+            while (order.goes_on()) {
+                const std::string resource = order.begin_lock();
+                redlock::Lock held = (co_await locks_.async_try_lock(resource, 10s)).value();
+                (co_await held.async_unlock()).value();
+            }
+        });
     }
 
     /// A destructor sends its release, but does not wait for the answer. The server answers in order, so it
@@ -38,6 +48,7 @@ class Client {
    private:
     redlock::Redlock locks_;
     bool calls_unlock_;
+    bool has_coroutines_;
 };
 
 }  // namespace
@@ -45,6 +56,6 @@ class Client {
 int main(int argc, char** argv) {
     redlock::bench::exit_unless_optimised("redlock_compare_production");
     if (argc != 4) return 2;
-    Client client{argv[3], std::string_view{argv[1]} == "unlock"};
+    Client client{argv[3], argv[1]};
     redlock::bench::run_worker(client, REDLOCK_VERSION, std::stoi(argv[2]));
 }

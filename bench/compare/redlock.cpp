@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // This library, for compare.py; it also compiles with the last release. If the variable WILLS is
-// set, it has a will in that directory. "tuned" turns off fencing and notices, which the other Redlock
-// clients lack.
+// set, it has a will in that directory.
 #include <chrono>
 #include <cstdlib>
 #include <stop_token>
@@ -57,7 +56,6 @@ int main(int argc, char** argv) {
     if (argc != 4) return 2;
     redlock::Options options;
     if (const char* const wills = std::getenv("WILLS")) options.will = redlock::will_in(wills);
-    if (std::string_view{argv[1]} == "tuned") options.fencing = options.notify = false;
     Client client{argv[3], options};
     redlock::bench::run_worker(client, REDLOCK_VERSION, std::stoi(argv[2]));
 }

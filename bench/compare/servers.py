@@ -31,12 +31,13 @@ def free_ports(count: int) -> list[int]:
     return ports
 
 
-def deletions(port: int) -> int:
-    """Returns how often a Redis server has run DEL, also inside scripts."""
+def writes_and_locks(port: int) -> tuple[int, int]:
+    """Returns how many changes a Redis server has made to keys, and how many of the workers' new names it still has."""
     with socket.create_connection((HOST, port), timeout=PATIENCE_S) as connection:
-        connection.sendall(b"INFO commandstats\r\nQUIT\r\n")
-        found = re.search(rb"cmdstat_del:calls=(\d+)", connection.makefile("rb").read())
-    return int(found[1]) if found else 0
+        connection.sendall(b"KEYS */*[0-9]\r\nINFO persistence\r\nQUIT\r\n")
+        found = re.search(rb"^\*(\d+).*rdb_changes_since_last_save:(\d+)", connection.makefile("rb").read(), re.DOTALL)
+    assert found
+    return int(found[2]), int(found[1])
 
 
 class Servers:

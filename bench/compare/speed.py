@@ -2,6 +2,7 @@
 """Measures one repetition of a way's rates and latencies, on new servers."""
 
 import contextlib
+import math
 import pathlib
 import signal
 import statistics
@@ -54,6 +55,13 @@ def contention(reports: list[Report], began_ns: int, seconds: float) -> tuple[Sa
     holders = [number for got, _, number in holds if got < began_ns + seconds * 1e9]
     changes = sum(before != after for before, after in zip(holders, holders[1:]))
     return sample_of(len(holders) / seconds, reports), Sample(changes / seconds), Sample(overlaps)
+
+
+def waiters_p99_ms(reports: list[Report]) -> Sample:
+    """A process that retakes the lock has not waited, and would hide those that it keeps waiting."""
+    grants = sorted((cycle.got, cycle.asked, number) for number, each in enumerate(reports) for cycle in each.cycles)
+    waits = sorted(got - asked for (_, _, before), (got, asked, number) in zip(grants, grants[1:]) if number != before)
+    return sample_of(waits[math.ceil(0.99 * len(waits)) - 1] / 1e6 if waits else None, reports)
 
 
 def warm_up_s(row: Row, setting: Setting) -> float:
@@ -115,6 +123,7 @@ def together(row: Row, setting: Setting) -> None:
             late = [worker for worker, report in zip(workers, reports) if report.ended_ns is None]
             for name, sample in zip((figure, f"{figure}_changes", "overlaps"), contention(reports, began_ns, seconds)):
                 row.add(name, sample)
+            row.add(f"{figure}_p99_ms", waiters_p99_ms(reports))
 
 
 def one_name(row: Row, setting: Setting) -> None:

@@ -8,7 +8,7 @@ from results import Row
 from ways import BY_HAND, ONE_SERVER, OURS, RELEASE
 
 HEAD = ["way", "servers", "lock and unlock, ms", "different names, locks/s", "one name, locks/s",
-        "with a server hung", "changes of holder/s"]
+        "with a server hung", "changes of holder/s", "the waiters' p99, ms"]
 # The ways that a C++ program can use, with their names in the picture.
 FOR_CPP = {BY_HAND: "hand-written SET NX", OURS: OURS, "PostgreSQL": "PostgreSQL",
            "redis-plus-plus": "redis-plus-plus", "etcd": "etcd"}
@@ -17,6 +17,8 @@ OUR_SETTINGS = ("defaults", "appendfsync always", "`unlock()`")
 
 def counts(row: Row) -> bool:
     """A peer counts with all its settings, and this library only with its usual ones."""
+    if row.way.shares_thread:
+        return False
     if row.way.name == OURS:
         return row.way.settings in OUR_SETTINGS
     return row.way.name == BY_HAND or (row.way.name != RELEASE and ONE_SERVER not in row.way.parts)
@@ -34,7 +36,8 @@ def line(rows: list[Row]) -> list[str]:
     """The rows differ only in their settings. On one server, the rate is that of 64 threads."""
     is_single = rows[0].way.servers.count == 1
     return [best(rows, "near_ms"), best(rows, "near_rate_64" if is_single else "rate_64"), best(rows, "all_up"),
-            "stops" if is_single else best(rows, "one_hung"), best(rows, "all_up_changes")]
+            "stops" if is_single else best(rows, "one_hung"), best(rows, "all_up_changes"),
+            best(rows, "all_up_p99_ms")]
 
 
 def place(row: Row) -> tuple[bool, bool, bool]:

@@ -28,6 +28,7 @@ class Way:
     parts: tuple[str, ...] = (NEW_NAMES, ONE_NAME, HOLDERS)
     needs: tuple[str, ...] = ()  # files, programs, or "python:" and a module
     frees_at_once: bool = False  # if its holder is killed
+    shares_thread: bool = False  # on one server, its callers have no threads of their own
 
     def missing(self) -> list[str]:
         def exists(need: str) -> object:
@@ -45,7 +46,6 @@ def all_ways(build: pathlib.Path, packages: pathlib.Path, wills: str) -> Iterato
     yield Way(OURS, "C++", "defaults", servers.Redis(5), ours)
     yield Way(RELEASE, "C++", "defaults", servers.Redis(5), (str(build / "redlock_compare_release"), "defaults"),
               (NEW_NAMES,))
-    yield Way(OURS, "C++", "no fencing, no notices", servers.Redis(5), (ours[0], "tuned"), (NEW_NAMES,))
     yield Way(OURS, "C++", "appendfsync always", servers.DurableRedis(5), ours)
     yield Way(OURS, "C++", "a will", servers.WatchedRedis(5, build / "../bin/redlock", wills),
               ("env", f"WILLS={wills}", *ours), no_new_names, frees_at_once=True)
@@ -74,7 +74,10 @@ def all_ways(build: pathlib.Path, packages: pathlib.Path, wills: str) -> Iterato
     for name, settings, client, argument in ((BY_HAND, "a connection per thread", "by_hand", "1"),
                                              (OURS, "the scope ends", "production", "scope"),
                                              (OURS, "`unlock()`", "production", "unlock"),
-                                             ("redis-plus-plus", "`RedMutex`, tuned", "redis_plus_plus", "tuned")):
+                                             ("redis-plus-plus", "`RedMutex`, tuned", "redis_plus_plus", "tuned"),
+                                             (BY_HAND, "a pipeline", "by_hand", "pipeline"),
+                                             (OURS, "coroutines", "production", "coroutines")):
         program = str(build / f"redlock_compare_{client}")
         yield Way(name, "C++", settings, servers.Redis(1), (program, argument), (ONE_SERVER,),
-                  needs=(program,) if name == "redis-plus-plus" else ())
+                  needs=(program,) if name == "redis-plus-plus" else (),
+                  shares_thread=argument in ("pipeline", "coroutines"))

@@ -75,6 +75,10 @@ expect_json 0 "[lock['votes'] for lock in j['locks']] == [2] * 3000 and j['nodes
 ask 1 info commandstats >"$directory/out"
 said '^cmdstat_scan:calls=[0-9]{2},'
 never_said cmdstat_keys
+on 1 config resetstat
+expect_json 0 "j['locks'] == []" --node-timeout 1s list --json 'no such name*'
+ask 1 info commandstats >"$directory/out"
+said '^cmdstat_eval:calls=[1-4],' # one step reads many pages
 
 # This node logs in, and then hangs at the first script.
 kill -CONT "${pids[2]}"

@@ -29,21 +29,27 @@ using redlock::Vote;
 
 /// One step of a scan. ARGV: cursor, pattern, fence suffix, 'all' or '', and the cluster's tag or ''.
 /// A cluster's master also has keys of other tags. The reply is "cursor denied ", and
-/// "size name" for each lock. If the names are very long, the step shrinks until the reply is small enough.
+/// "size name" for each lock. If the names are very long, a page shrinks until the reply is small enough.
+/// A step ends after 10,000 keys, or about 1,000 that match, so that it blocks the node only for a few ms.
 /// counter_of() is the library's fence_key().
 constexpr std::string_view scan_step = R"(
 local function counter_of(key)
   return (string.find(key, '^[^{]*{[^}]+}') and key .. '::' or '{' .. key .. '}:') .. ARGV[3]
 end
-local page
-for _, count in ipairs({200, 20, 1}) do
-  page = call('SCAN', ARGV[1], 'MATCH', ARGV[2], 'COUNT', count)
-  local bytes = 0
-  for _, key in ipairs(page[2]) do bytes = bytes + #key end
-  if bytes < 500000 then break end
+local cursor, keys, total = ARGV[1], {}, 0
+for _ = 1, 50 do
+  local page, bytes
+  for _, count in ipairs({200, 20, 1}) do
+    page, bytes = call('SCAN', cursor, 'MATCH', ARGV[2], 'COUNT', count), 0
+    for _, key in ipairs(page[2]) do bytes = bytes + #key end
+    if bytes < 500000 then break end
+  end
+  for _, key in ipairs(page[2]) do keys[#keys + 1] = key end
+  cursor, total = page[1], total + bytes
+  if cursor == '0' or #keys > 900 or total > 250000 then break end
 end
 local names, denied = {}, 0
-for _, key in ipairs(page[2]) do
+for _, key in ipairs(keys) do
   if ARGV[5] ~= '' and string.match(key, '^[^{]*{([^}]*)}') ~= ARGV[5] then
     -- not one of our names
   elseif is_key_denied(redis.pcall('EXISTS', key)) then
@@ -56,7 +62,7 @@ for _, key in ipairs(page[2]) do
     end
   end
 end
-return page[1] .. ' ' .. denied .. ' ' .. table.concat(names))";
+return cursor .. ' ' .. denied .. ' ' .. table.concat(names))";
 
 struct Scan {
     std::set<std::string> names{};
