@@ -32,13 +32,14 @@ class Client {
 
     void cycle_together(int callers, Order& order) {
         if (!has_coroutines_) return redlock::bench::cycle_on_threads(*this, callers, order);
-        redlock::bench::run_together(locks_, static_cast<std::size_t>(callers), [&](std::size_t) -> redlock::Task<> {
-            while (order.goes_on()) {
-                const std::string resource = order.begin_lock();
-                redlock::Lock held = (co_await locks_.async_try_lock(resource, 10s)).value();
-                (co_await held.async_unlock()).value();
-            }
-        });
+        redlock::bench::run_together(
+            locks_, static_cast<std::size_t>(callers), [&](std::size_t) -> redlock::Task<> {
+                while (order.goes_on()) {
+                    const std::string resource = order.begin_lock();
+                    redlock::Lock held = (co_await locks_.async_try_lock(resource, 10s)).value();
+                    (co_await held.async_unlock()).value();
+                }
+            });
     }
 
     /// A destructor sends its release, but does not wait for the answer. The server answers in order, so it

@@ -21,7 +21,8 @@ namespace redlock::bench {
 class Setting {
    public:
     explicit Setting(std::string which)
-        : which_{std::move(which)}, servers_{which_ == "five-nodes" || which_ == "one-hung" ? 5U : 1U, server_options()} {
+        : which_{std::move(which)},
+          servers_{which_ == "five-nodes" || which_ == "one-hung" ? 5U : 1U, server_options()} {
         if (which_ == "far")
             proxy_.emplace(servers_.tcp_uris(), std::chrono::microseconds{250}, test::Family::tcp);
         if (which_ == "one-hung") servers_[4].pause();

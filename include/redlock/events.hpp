@@ -310,8 +310,8 @@ class Observer {
     /// Called once a second from the first event on, even if nothing happens, and after on_missed().
     virtual void on_status(const StatusEvent& /*event*/) {}
 
-    /// Return false to spare each lock the events that a log has at Level::debug. You may still get some, and
-    /// Event::held may be 0. The constructor of a Redlock calls this once.
+    /// Return false to spare each lock the events that a log has at Level::debug. You may still get some.
+    /// Event::held and StatusEvent::oldest_lock_age may be 0. The constructor of a Redlock calls this once.
     [[nodiscard]] virtual bool wants_routine() const noexcept { return true; }
 
     /// Called on the caller's thread at the start of each call that acquires or adopts a lock, so it can read

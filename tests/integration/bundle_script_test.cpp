@@ -16,7 +16,7 @@
 #include "redlock/detail/protocol/bundle.hpp"
 #include "redlock/detail/testing/resp.hpp"
 
-namespace redlock::test {
+namespace redlock::test::bundle_script {
 namespace {
 
 using redlock::detail::Command;
@@ -47,7 +47,7 @@ struct Case {
     void add_member(std::size_t number, bool is_acquire) {
         const std::string name = joined({"n", number, pick({"", "", "{tag}", " \xC2\r\n"})});
         const redlock::detail::LockSpec spec{{name}, "redlock-fence", "redlock-queue"};
-        const Token token = Token::parse(joined({"ours", number})).value();
+        const Token token = Token::parse(joined({"ours", number}));
         const std::string counter = redlock::detail::fence_key(name);
         const std::string queue = redlock::detail::queue_key(name);
         keys.insert(keys.end(), {name, counter, queue});
@@ -107,14 +107,14 @@ class BundleScript : public ::testing::Test {
 
     std::vector<Reply> singly(const Case& what) {
         std::vector<Reply> replies;
-        for (const Command& member : what.members) replies.push_back(server_.query(words_of(member.bytes())));
+        for (const Command& member : what.members) replies.push_back(user_.query(words_of(member.bytes())));
         return replies;
     }
 
     std::vector<Reply> together(const Case& what) {
         std::vector<const Command*> members;
         for (const Command& member : what.members) members.push_back(&member);
-        return server_.query(words_of(writer_.write(members))).elements;
+        return user_.query(words_of(writer_.write(members))).elements;
     }
 
     // Returns a line for each reply, key and notice.
@@ -164,6 +164,7 @@ class BundleScript : public ::testing::Test {
 
     RedisServer server_;
     RedisClient listener_{Address::unix_path(server_.socket_path()), {.timeout = patience}};
+    RedisClient user_{Address::unix_path(server_.socket_path()), {.timeout = patience}};
     redlock::detail::BundleWriter writer_;
     const bool has_plain_errors_ = server_.major_version() >= 7;
 };
@@ -176,5 +177,13 @@ TEST_F(BundleScript, R84_does_what_its_members_do_on_a_node_that_refuses_all_wri
     compare(2000, 40, {"min-replicas-to-write", "1"});
 }
 
+// Redis 6 has no selectors, so there the user may set and delete nothing.
+TEST_F(BundleScript, R84_does_what_its_members_do_if_only_some_keys_may_be_set_or_deleted) {
+    Words rights{"ACL", "SETUSER", "default", "-set", "-del"};
+    if (has_plain_errors_) rights.emplace_back("(+set +del ~n[0-2]* ~{n[1-3]*)");
+    ASSERT_EQ(server_.query(rights).text, "OK");
+    compare(3000, 40);
+}
+
 }  // namespace
-}  // namespace redlock::test
+}  // namespace redlock::test::bundle_script

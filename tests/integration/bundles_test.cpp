@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -14,7 +15,7 @@
 #include "integration/documented_rule.hpp"
 #include "integration/fixture.hpp"
 
-namespace redlock::test {
+namespace redlock::test::bundles {
 namespace {
 
 constexpr std::size_t callers = 12;
@@ -38,7 +39,8 @@ class Bundles : public ::testing::Test {
     }
 
     [[nodiscard]] std::vector<Result<Lock>> lock_together(const std::vector<std::string>& resources) {
-        std::vector<Result<Lock>> results(resources.size());
+        std::vector<Result<Lock>> results;
+        while (results.size() < resources.size()) results.emplace_back(Failure{errc::unknown});
         node_.query({"CONFIG", "RESETSTAT"});
         bench::run_together(*locks_, resources.size(), [&](std::size_t i) -> Task<> {
             results[i] = co_await locks_->async_try_lock(resources[i], 60s);
@@ -49,7 +51,7 @@ class Bundles : public ::testing::Test {
     void expect_all_granted(const std::vector<Result<Lock>>& results) {
         for (const Result<Lock>& lock : results) {
             ASSERT_TRUE(lock) << lock.error().message();
-            EXPECT_EQ(node_.get(lock->resource()), lock->token().str());
+            EXPECT_EQ(node_.get(std::string{lock->resource()}), lock->token().str());
             EXPECT_EQ(node_.get(redlock::detail::fence_key(lock->resource())),
                       std::to_string(lock->fencing_token()));
         }
@@ -127,6 +129,33 @@ TEST_F(Bundles, R84_go_on_after_SCRIPT_FLUSH) {
     expect_all_granted(after);
 }
 
+// The two acquires wait for the destructor's write, and the last one is sent before any reply is read.
+TEST_F(Bundles, R23_an_attempt_is_not_denied_by_a_key_whose_release_was_in_a_refused_bundle) {
+    connect();
+    std::optional<Lock> lock = locks_->try_lock("orders/ours", 60s).value();
+    ASSERT_TRUE(locks_->try_lock("orders/scoped", 60s));  // so the next destructor sends no text
+    int ended = 0;
+    const auto attempt = [&](std::string name) -> Task<> {
+        const Result<Lock> result = co_await locks_->async_try_lock(name, 60s);
+        EXPECT_EQ(result.has_value(), name != "forbidden");
+        ++ended;
+    };
+    spawn(attempt("forbidden"));
+    spawn(attempt("orders/other"));
+    lock.reset();
+    const Result<Lock> again = locks_->try_lock("orders/ours", 60s);
+    EXPECT_TRUE(again) << again.error().message();
+    EXPECT_TRUE(eventually(patience, [&] { return locks_->poll(), ended == 2; }));
+}
+
+TEST_F(Bundles, R84_end_if_their_script_may_not_be_loaded) {
+    connect();
+    node_.query({"ACL", "SETUSER", "locks", "-script"});
+    expect_all_granted(lock_together(names()));
+    expect_all_granted(lock_together(names("orders/later/")));
+    EXPECT_EQ(node_.info("errorstats", "errorstat_NOSCRIPT"), "");
+}
+
 // A proxy with shards behind it would set all keys on the shard of the first.
 TEST_F(Bundles, R84_are_not_sent_without_a_client_ID) {
     connect("+client|id");
@@ -138,13 +167,13 @@ TEST_F(Bundles, R23_do_not_consist_of_releases_that_nobody_may_resend) {
     connect();
     std::vector<Result<Lock>> results = lock_together(names());
     node_.query({"CONFIG", "RESETSTAT"});
-    bench::run_together(*locks_, 1, [&](std::size_t /*caller*/) -> Task<> {
-        EXPECT_TRUE(co_await locks_->async_try_lock(shared("orders/read"), 60s));
-        results.clear();  // this thread is a runner now, so the releases wait for one write
+    bench::run_together(*locks_, 2, [&](std::size_t /*caller*/) -> Task<> {
+        EXPECT_FALSE(co_await locks_->async_try_lock(shared("orders/0"), 60s));
+        results.clear();  // the other coroutine is still to be resumed, so the releases share a write
     });
     ASSERT_TRUE(is_clean(cluster_));
     EXPECT_GE(node_.command_stat("evalsha") + node_.command_stat("eval"), callers);
 }
 
 }  // namespace
-}  // namespace redlock::test
+}  // namespace redlock::test::bundles

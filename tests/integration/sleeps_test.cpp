@@ -10,7 +10,7 @@
 #include "integration/fixture.hpp"
 #include "support/delay_proxy.hpp"
 
-namespace redlock::test {
+namespace redlock::test::sleeps {
 namespace {
 
 constexpr long count = 200;
@@ -53,4 +53,4 @@ TEST(Sleeps, R23_a_destructor_does_not_wait_for_the_write_while_another_thread_a
 }
 
 }  // namespace
-}  // namespace redlock::test
+}  // namespace redlock::test::sleeps

@@ -15,7 +15,7 @@ int main(int argc, char** argv) {
     const Depth depth = std::string_view{argv[1]} == "streams" ? Depth::streams : Depth::messages;
     const std::uint64_t count = std::strtoull(argv[2], nullptr, 10);
     // Each Family gets one schedule for so many plain ones.
-    constexpr auto every = std::to_array<std::uint64_t>({1, 10, 5, 3, 4, 6, 10, 2000, 4, 10, 10});
+    constexpr auto every = std::to_array<std::uint64_t>({1, 10, 5, 3, 4, 6, 10, 2000, 4, 10, 10, 10});
     static_assert(every.size() == family_names.size());
     std::array<Totals, family_names.size()> totals{};
     for (std::uint64_t plain = 1; plain <= count; ++plain) {

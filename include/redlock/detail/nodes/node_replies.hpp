@@ -63,6 +63,7 @@ inline void Node::on_witness(const Round& round, const Reply& reply) {
         if (in_flight[0].traits().is_witnessed || held_.empty()) note_witness(witness_);
         if (in_flight[0].command.kind() == Command::Kind::witness) {
             static_cast<void>(in_flight.pop());
+            if (overtakers_ > 0) --overtakers_;
         } else {
             complete({held.kind, 0, held.error, {}}, held.answer);
         }
@@ -93,6 +94,8 @@ inline void Node::update_mark() {
 inline void Node::complete(const Reply& reply, Ballot& answer) {
     const RoundPtr round = in_flight.pop();
     if (round->may_need_resend()) --resendable_in_flight;
+    const bool has_overtaken = overtakers_ > 0;
+    if (has_overtaken) --overtakers_;
     REDLOCK_ASSERT(resendable_in_flight <= in_flight.releases().count + in_flight.others().count);
     if (round->command.kind() == Command::Kind::time) on_time(*round, answer, reply);
     if (const auto kind = round->command.kind(); kind == Command::Kind::mark || kind == Command::Kind::info) {
@@ -102,7 +105,12 @@ inline void Node::complete(const Reply& reply, Ballot& answer) {
 
     // Read the reply now: what follows may end the connection, which frees the reply.
     const bool is_contradicted = is_contradiction(reply) && !round->traits().may_be_refused;
-    if (forms_.asks_for_text(reply) && resend_with_text(round)) return;
+    // The key that denies an attempt may be one that we had released before it (R23).
+    const bool is_premature =
+        has_overtaken && answer.vote == Vote::denied && round->traits().obeys_quarantine;
+    if ((forms_.asks_for_text(reply) || is_premature) && resend_with_text(round)) return;
+    if (round->command.kind() == Command::Kind::load && answer.vote == Vote::refused)
+        forms_.on_load_refused(answer.text);
     note_ack(*round, answer);
 
     if (round->traits().is_release) forms_.native_release.on_answer(round->command, answer.vote);

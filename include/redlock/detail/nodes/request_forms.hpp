@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <new>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "redlock/detail/base/time_point.hpp"
@@ -107,6 +108,11 @@ class RequestForms {
     void on_bundle_answered(const Reply& reply, std::size_t members) noexcept {
         if (is_unknown_script(reply)) sent_ &= ~bit_of(bundle_script);
         if (is_bundle_refused(reply, members)) runs_bundles_ = false;
+    }
+
+    /// A bundle is never sent with its text.
+    void on_load_refused(std::string_view error) noexcept {
+        if (is_lasting_refusal(error)) runs_bundles_ = false;
     }
 
     template <class Send>

@@ -25,9 +25,10 @@ inline constexpr std::string_view bundle_text = R"(
 local try, keys, args, replies = redis.pcall, KEYS, {cmsgpack.unpack(ARGV[1])}, {}
 local acquires, find = args[1], string.find
 local members = #keys - acquires
+local function failure(why) return {err = tostring(type(why) == 'table' and why.err or why)} end
 local function alone(script, ...)
   local ok, reply = pcall(script, ...)
-  return ok and reply or {err = tostring(type(reply) == 'table' and reply.err or reply)}
+  return ok and reply or failure(reply)
 end
 local seconds = acquires > 0 and try('TIME')[1]
 local is_below_cap = seconds and args[#args] + 0 <= (seconds + 86400) * 1000000
@@ -38,8 +39,8 @@ for i = 1, acquires do
   local left = not old and -2
       or #old == #proposal and old < proposal and find(old, '^%d+$') and try('PTTL', counter)
   if is_below_cap and tonumber(left) and try('SET', key, token, 'NX', 'GET', 'PX', ttl) == false then
-    set_counter(counter, left, proposal, fence_ttl)
-    replies[i] = proposal
+    local ok, why = pcall(set_counter, counter, left, proposal, fence_ttl)
+    replies[i] = ok and proposal or failure(why)
   else
     replies[i] = alone(acquire, {key, counter}, {token, ttl, fence_ttl, proposal})
   end
@@ -47,16 +48,18 @@ end
 local queues, ours, before = {}, {}, 2 * acquires + 1
 for i = acquires + 1, members do queues[#queues + 1] = args[before + 2 * i] or nil end
 local nobody_waits = not queues[1] or try('EXISTS', unpack(queues)) == 0
+local function release_alone(i)
+  return alone(release, {keys[i]}, {args[before + 2 * i - 1], args[before + 2 * i] or nil})
+end
 for i = acquires + 1, members do
-  local key, token = keys[i], args[before + 2 * i - 1]
-  if nobody_waits and try('GET', key) == token then
-    ours[#ours + 1] = key
+  if nobody_waits and try('GET', keys[i]) == args[before + 2 * i - 1] then
+    ours[#ours + 1] = keys[i]
   else
-    replies[i] = alone(release, {key}, {token, args[before + 2 * i] or nil})
+    replies[i] = release_alone(i)
   end
 end
-local freed = ours[1] and try('DEL', unpack(ours))
-for i = acquires + 1, members do replies[i] = replies[i] or freed == #ours and 1 or freed end
+local are_freed = ours[1] and try('DEL', unpack(ours)) == #ours
+for i = acquires + 1, members do replies[i] = replies[i] or are_freed and 1 or release_alone(i) end
 return replies)";
 
 inline constexpr Script bundle_script = [] {
