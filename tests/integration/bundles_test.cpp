@@ -133,7 +133,7 @@ TEST_F(Bundles, R84_go_on_after_SCRIPT_FLUSH) {
 TEST_F(Bundles, R23_an_attempt_is_not_denied_by_a_key_whose_release_was_in_a_refused_bundle) {
     connect();
     std::optional<Lock> lock = locks_->try_lock("orders/ours", 60s).value();
-    ASSERT_TRUE(locks_->try_lock("orders/scoped", 60s));  // so the next destructor sends no text
+    ASSERT_TRUE(locks_->try_lock("orders/scoped", 60s).has_value());  // so the next destructor sends no text
     int ended = 0;
     const auto attempt = [&](std::string name) -> Task<> {
         const Result<Lock> result = co_await locks_->async_try_lock(name, 60s);

@@ -285,7 +285,7 @@ TEST(ConnectionLogin, any_number_of_replies_is_read) {
 
 TEST(ConnectionLogin, a_reply_with_more_elements_than_any_of_ours_is_refused) {
     for (const std::string reply :
-         {"*100000000\r\n", "*2\r\n:1\r\n*100000000\r\n", "*2\r\n*4096\r\n*4096\r\n*4096\r\n"}) {
+         {"*100000000\r\n", "*2\r\n:1\r\n*100000000\r\n", "*2\r\n*8192\r\n*8192\r\n*8192\r\n"}) {
         for (const std::string question : {"SET", "INFO"}) {
             const FakeNode node = agreeable_node({{question, reply}});
             DrivenTransport driven{{node.uri()}, waits_long()};

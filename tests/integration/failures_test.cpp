@@ -176,7 +176,6 @@ TEST(Killed, all_unanswered_requests_to_a_node_get_the_same_error) {
     auto locks = connect_to(cluster, options);
     warm_up(locks);
     cluster[2].pause();
-    const auto sent = cluster.command_stat("evalsha");
     std::stop_source source;
     std::vector<std::future<Result<Lock>>> waiting;
     for (std::size_t i = 0; i < callers; ++i) {
@@ -187,7 +186,7 @@ TEST(Killed, all_unanswered_requests_to_a_node_get_the_same_error) {
         }));
     }
     // Each attempt has one grant, one denial and one open vote: it is undecided.
-    ASSERT_TRUE(eventually(patience, [&] { return cluster.command_stat("evalsha") >= sent + 2 * callers; }));
+    ASSERT_TRUE(eventually(patience, [&] { return cluster.keys_left().size() == 2 * callers; }));
     cluster[2].kill();
     EXPECT_TRUE(eventually(patience, [&] {
         const std::lock_guard lock{mutex};

@@ -123,7 +123,7 @@ TEST(Seeds, R59_a_master_that_ran_out_of_time_gets_the_next_connect_to_itself) {
 }
 
 TEST(Seeds, R59_a_reply_to_CLUSTER_SLOTS_that_is_too_long_or_refused_is_not_asked_for_again) {
-    for (const char* slots : {"*16384\r\n", "-NOPERM no\r\n"}) {
+    for (const char* slots : {"*16384\r\n*3\r\n", "-NOPERM no\r\n"}) {
         FakeNode master = member_called("m");
         const FakeNode seed =
             member_that_says([&](std::size_t) { return master_line("m", master.port()); }, "+OK\r\n", slots);

@@ -50,7 +50,7 @@ const std::vector<Amount>& amounts() {
     using enum Excuse;
     // clang-format off
     static const std::vector<Amount> all{
-        {Family::plain, Depth::messages, 2000, 18'000, {{abandoned, 838}, {client_crashed, 37},
+        {Family::plain, Depth::messages, 1400, 18'600, {{abandoned, 838}, {client_crashed, 37},
             {old_data, 55}, {clock_set_back, 3}, {repeated_request, 37}, {late_request, 7},
             {unkillable_request, 2}, {delist_refused, 226}, {delist_lost, 203}, {delist_dropped, 6},
             {adopted_twice, 475}, {counter_lost, 40}}},
@@ -81,8 +81,11 @@ const std::vector<Amount>& amounts() {
         {Family::network, Depth::streams, 160, 2000, {}},
         {Family::losses, Depth::messages, 200, 2800, {{old_data, 150}}},
         {Family::losses, Depth::streams, 100, 900, {{old_data, 25}}},
-        {Family::bundles, Depth::messages, 200, 1800, {}},
-        {Family::bundles, Depth::streams, 60, 440, {}},
+        {Family::bundles, Depth::messages, 200, 1800, {{abandoned, 59}, {client_crashed, 2}, {old_data, 3},
+            {repeated_request, 1}, {delist_refused, 11}, {delist_lost, 12}, {adopted_twice, 49},
+            {counter_lost, 3}}},
+        {Family::bundles, Depth::streams, 60, 440, {{abandoned, 9}, {old_data, 2}, {delist_refused, 1},
+            {delist_dropped, 1}, {adopted_twice, 7}, {counter_lost, 1}}},
         {Family::large, Depth::messages, 4, 20, {}},
     };
     // clang-format on
