@@ -14,6 +14,7 @@
 #include "../../bench/together.hpp"
 #include "integration/documented_rule.hpp"
 #include "integration/fixture.hpp"
+#include "redlock/detail/protocol/lock_spec.hpp"
 
 namespace redlock::test::bundles {
 namespace {
@@ -133,7 +134,8 @@ TEST_F(Bundles, R84_go_on_after_SCRIPT_FLUSH) {
 TEST_F(Bundles, R23_an_attempt_is_not_denied_by_a_key_whose_release_was_in_a_refused_bundle) {
     connect();
     std::optional<Lock> lock = locks_->try_lock("orders/ours", 60s).value();
-    ASSERT_TRUE(locks_->try_lock("orders/scoped", 60s).has_value());  // so the next destructor sends no text
+    static_cast<void>(
+        locks_->try_lock("orders/scoped", 60s).value());  // so the next destructor sends no text
     int ended = 0;
     const auto attempt = [&](std::string name) -> Task<> {
         const Result<Lock> result = co_await locks_->async_try_lock(name, 60s);
@@ -168,7 +170,8 @@ TEST_F(Bundles, R23_do_not_consist_of_releases_that_nobody_may_resend) {
     std::vector<Result<Lock>> results = lock_together(names());
     node_.query({"CONFIG", "RESETSTAT"});
     bench::run_together(*locks_, 2, [&](std::size_t /*caller*/) -> Task<> {
-        EXPECT_FALSE(co_await locks_->async_try_lock(shared("orders/0"), 60s));
+        const Result<Lock> denied = co_await locks_->async_try_lock(shared("orders/0"), 60s);
+        EXPECT_FALSE(denied);
         results.clear();  // the other coroutine is still to be resumed, so the releases share a write
     });
     ASSERT_TRUE(is_clean(cluster_));

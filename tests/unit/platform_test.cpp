@@ -96,6 +96,7 @@ TYPED_TEST(Platform, notify_all_wakes_each_spot_of_several_futexes) {
         threads.emplace_back([&, spot = all.back()] {
             std::unique_lock lock{mutex};
             ++asleep;
+            // NOLINTNEXTLINE(bugprone-infinite-loop): wait() unlocks
             while (!is_over)
                 timeouts += spot->wait(lock, std::chrono::steady_clock::now() + patience) ? 0U : 1U;
         });

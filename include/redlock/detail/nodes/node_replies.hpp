@@ -109,7 +109,7 @@ inline void Node::complete(const Reply& reply, Ballot& answer) {
     const bool is_premature =
         has_overtaken && answer.vote == Vote::denied && round->traits().obeys_quarantine;
     if ((forms_.asks_for_text(reply) || is_premature) && resend_with_text(round)) return;
-    if (round->command.kind() == Command::Kind::load && answer.vote == Vote::refused)
+    if (round->command.kind() == Command::Kind::load && reply.kind == Reply::Kind::error)
         forms_.on_load_refused(answer.text);
     note_ack(*round, answer);
 
