@@ -101,6 +101,15 @@ TEST_F(Bundles, R84_keep_a_release_ahead_of_the_next_acquire_of_its_name) {
     EXPECT_TRUE(is_clean(cluster_));
 }
 
+TEST_F(Bundles, R23_a_release_does_not_wait_for_a_coroutine_that_keeps_the_runner_busy) {
+    connect();
+    bench::run_together(*locks_, 2, [&](std::size_t i) -> Task<> {
+        const std::string name = "orders/" + std::to_string(i);
+        static_cast<void>((co_await locks_->async_try_lock(name, 1h)).value());
+        EXPECT_TRUE(eventually(patience, [&] { return !node_.get(name); }));
+    });
+}
+
 TEST_F(Bundles, R84_take_the_longest_names) {
     connect();
     expect_all_granted(lock_together(names("orders/" + std::string(65'000, 'x'))));
