@@ -72,6 +72,12 @@ TEST(Replay, R60_a_client_that_makes_only_short_calls_leaves_a_master_that_is_cu
     replay({Family::moving, 100'045}, "doubt_holds_requests");
 }
 
+// The seeds are slow to confirm the master. If the request waited for them, it would be dropped.
+TEST(Replay, R25_a_waiter_leaves_its_queue_though_the_master_is_in_doubt) {
+    const Totals totals = run_many({Family::moving, 1'378'980'457'335, Depth::streams}, 1);
+    EXPECT_FALSE(totals.failure) << story_of(totals);
+}
+
 // A node refuses EVALSHA, and the script that reads is larger than the socket's buffer. No reply wakes the
 // client.
 TEST(Replay, a_request_that_exceeds_the_socket_buffer_is_sent_without_a_stall) {
