@@ -1,8 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// Measures one cell of features.sh on new servers, and prints the locks per second, and the microseconds of
+// Measures one cell of features.py on new servers, and prints the locks per second, and the microseconds of
 // processor time per lock in this process and in the first server. It also compiles with the last release.
 //
 //   features WAY CALLERS SETTING SECONDS
+
+// Debian 12's Asio does not detect the coroutines of clang++.
+#define ASIO_HAS_CO_AWAIT 1
+#define ASIO_HAS_STD_COROUTINE 1
+
 #include <redlock/c.h>
 
 #include <array>
