@@ -60,7 +60,7 @@ class ForkMark {
     }
 
     Byte* page_ = page_of_process();
-    pid_t pid_ = ::getpid();
+    pid_t pid_ = page_ == nullptr ? ::getpid() : 0;
 };
 
 /// Returns the object in `current`, which is created on first use and never destroyed, because threads may
