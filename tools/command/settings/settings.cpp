@@ -50,6 +50,8 @@ class Log final : public redlock::detail::CombinedObserver {
           is_verbose_{settings.verbosity > 0},
           steps_{redlock::log_to(write, is_verbose_ ? Level::debug : Level::warning)} {}
 
+    [[nodiscard]] bool wants_routine() const noexcept override { return is_verbose_; }
+
     void on_acquired(const redlock::AcquiredEvent& event) override {
         if (event.way == redlock::AcquiredEvent::Way::granted) return steps_->on_acquired(event);
         CombinedObserver::on_acquired(event);
