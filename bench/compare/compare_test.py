@@ -182,6 +182,12 @@ class Summary(unittest.TestCase):
                                     row("peer", "C++", "tuned", near_ms=[1], all_up=[550], all_up_changes=[5])),
                          ["| peer 1.0 | 5 in memory | 1.0 | – | 600 (500–700) | – | 400 | – |"])
 
+    def test_a_time_with_calls_that_never_ended_is_not_the_best(self) -> None:
+        stuck = row("peer")
+        stuck.add("all_up_p99_ms", Sample(2, timed_out=True))
+        self.assertEqual(self.lines(stuck, row("peer", "C++", "tuned", all_up_p99_ms=[900])),
+                         ["| peer 1.0 | 5 in memory | – | – | – | – | – | 900 |"])
+
     def test_this_library_gets_no_better_figure_from_other_settings(self) -> None:
         others = [row(OURS, "C++", settings, rate_64=[99])
                   for settings in ("no fencing, no notices", "a will", "the scope ends")]

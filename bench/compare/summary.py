@@ -27,6 +27,8 @@ def counts(row: Row) -> bool:
 def best(rows: list[Row], figure: str) -> str:
     sign = -1 if figure.endswith("_ms") else 1
     measured = [row for row in rows if any(row.values(figure))]
+    if sign < 0:  # a time leaves out the calls that have not ended, so it would flatter their row
+        measured = [row for row in measured if not any(each.timed_out for each in row.samples[figure])] or measured
     if measured:
         return cell(max(measured, key=lambda row: sign * (row.median(figure) or 0)), figure)
     return "stops" if any(figure in row.samples for row in rows) else "–"
