@@ -19,8 +19,9 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 ///   - the largest proposal.
 ///
 /// Returns the reply of each member. Like a fast path, the bundle serves only resources in their usual state.
-/// For any other it calls that member's own script. Acquires come first, because a node that is out of memory
-/// allows all writes after the first.
+/// That includes another's lock for a release, which follows each denial. For any other state it calls that
+/// member's own script. Acquires come first, because a node that is out of memory allows all writes after the
+/// first.
 inline constexpr std::string_view bundle_text = R"(
 local try, keys, args, replies = redis.pcall, KEYS, {cmsgpack.unpack(ARGV[1])}, {}
 local acquires, find = args[1], string.find
@@ -37,8 +38,8 @@ for i = 1, acquires do
   local token, ttl, fence_ttl, proposal = args[at - 2], args[at - 1], args[at], args[at + 1]
   local old = try('GET', counter)
   local left = not old and -2
-      or #old == #proposal and old < proposal and find(old, '^%d+$') and try('PTTL', counter)
-  if is_below_cap and tonumber(left) and try('SET', key, token, 'NX', 'GET', 'PX', ttl) == false then
+      or #old == #proposal and old < proposal and find(old, '^%d+$') and tonumber(try('PTTL', counter))
+  if is_below_cap and left and try('SET', key, token, 'NX', 'GET', 'PX', ttl) == false then
     local ok, why = pcall(set_counter, counter, left, proposal, fence_ttl)
     replies[i] = ok and proposal or failure(why)
   else
@@ -52,10 +53,11 @@ local function release_alone(i)
   return alone(release, {keys[i]}, {args[before + 2 * i - 1], args[before + 2 * i] or nil})
 end
 for i = acquires + 1, members do
-  if nobody_waits and try('GET', keys[i]) == args[before + 2 * i - 1] then
+  local owner = nobody_waits and try('GET', keys[i])
+  if owner == args[before + 2 * i - 1] then
     ours[#ours + 1] = keys[i]
   else
-    replies[i] = release_alone(i)
+    replies[i] = type(owner) == 'string' and 0 or release_alone(i)
   end
 end
 local are_freed = ours[1] and try('DEL', unpack(ours)) == #ours
