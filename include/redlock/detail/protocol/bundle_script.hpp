@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A *bundle*: several plain acquires and releases in one script, which costs a node about half as much (R84).
+// A *bundle*: several plain acquires and releases in one script, which costs a node about 40 % less (R84).
 #pragma once
 
 #include <array>
