@@ -18,10 +18,9 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 ///   - the token of each release, and its queue or false;
 ///   - the largest proposal.
 ///
-/// Returns the reply of each member. Like a fast path, the bundle serves only resources in their usual state.
-/// That includes another's lock for a release, which follows each denial. For any other state it calls that
-/// member's own script. Acquires come first, because a node that is out of memory allows all writes after the
-/// first.
+/// Returns the reply of each member. Like a fast path, the bundle serves only resources in a usual state,
+/// which includes another client's lock. For any other it calls that member's own script. Acquires come
+/// first, because a node that is out of memory allows all writes after the first.
 inline constexpr std::string_view bundle_text = R"(
 local try, keys, args, replies = redis.pcall, KEYS, {cmsgpack.unpack(ARGV[1])}, {}
 local acquires, find = args[1], string.find
@@ -39,9 +38,13 @@ for i = 1, acquires do
   local old = try('GET', counter)
   local left = not old and -2
       or #old == #proposal and old < proposal and find(old, '^%d+$') and tonumber(try('PTTL', counter))
-  if is_below_cap and left and try('SET', key, token, 'NX', 'GET', 'PX', ttl) == false then
+  local holder = not (is_below_cap and left) or try('SET', key, token, 'NX', 'GET', 'PX', ttl)
+  if not holder then
     local ok, why = pcall(set_counter, counter, left, proposal, fence_ttl)
     replies[i] = ok and proposal or failure(why)
+  elseif type(holder) == 'string' then
+    replies[i] = alone(denial, i)
+    replies[i][2] = 1 -- the index among the member's own keys
   else
     replies[i] = alone(acquire, {key, counter}, {token, ttl, fence_ttl, proposal})
   end
@@ -65,8 +68,8 @@ for i = acquires + 1, members do replies[i] = replies[i] or are_freed and 1 or r
 return replies)";
 
 inline constexpr Script bundle_script = [] {
-    Script bundle{20, {lua::set_counter}};
-    std::size_t count = 1;
+    Script bundle{20, {lua::denial, lua::set_counter}};
+    std::size_t count = 2;
     const auto define = [&](std::string_view head, const Script& body) {
         bundle.parts.at(count++) = head;
         for (const std::string_view part : body.parts) {

@@ -14,7 +14,7 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 /// A Lua script, and its index in `every_script`. text_of() joins its parts.
 struct Script {
     std::size_t index = 0;
-    std::array<std::string_view, 19> parts;
+    std::array<std::string_view, 20> parts;
 };
 
 /// A denial has one of these in place of the holder's digest if readers or a waiting writer are the cause.
