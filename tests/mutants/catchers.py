@@ -52,6 +52,8 @@ def sources_of(*tests):
         for name in re.findall(r'^#include "(?!support/)([^"]+)[.]hpp"', text, re.MULTILINE):
             parts = [TESTS / f"{name}{ending}" for ending in (".hpp", ".cpp", "_parts.cpp")]
             files += [part for part in parts if part.exists() and part not in files]
+    if TESTS / SIMULATIONS["messages"] in files:
+        files.append(TESTS / SIMULATIONS["streams"])  # they share a header
     return [file for file in files if file.suffix == ".cpp"]
 
 
