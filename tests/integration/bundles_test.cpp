@@ -58,6 +58,7 @@ class Bundles : public ::testing::Test {
         }
     }
 
+    // Keep the locks until you have asked, because their releases would count too.
     [[nodiscard]] bool has_bundled() { return node_.command_stat("evalsha") < callers / 2; }
 
     Cluster cluster_{1};
@@ -124,7 +125,8 @@ TEST_F(Bundles, R84_end_after_one_forbidden_name_which_fails_alone) {
     EXPECT_THAT(results.back().error().message(), testing::HasSubstr("NOPERM"));
     results.pop_back();
     expect_all_granted(results);
-    expect_all_granted(lock_together(names("orders/later/")));
+    const auto later = lock_together(names("orders/later/"));
+    expect_all_granted(later);
     EXPECT_FALSE(has_bundled());
 }
 
@@ -170,7 +172,8 @@ TEST_F(Bundles, R84_end_if_their_script_may_not_be_loaded) {
 // A proxy with shards behind it would set all keys on the shard of the first.
 TEST_F(Bundles, R84_are_not_sent_without_a_client_ID) {
     connect("+client|id");
-    expect_all_granted(lock_together(names()));
+    const auto held = lock_together(names());
+    expect_all_granted(held);
     EXPECT_FALSE(has_bundled());
 }
 
