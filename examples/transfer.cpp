@@ -47,7 +47,6 @@ struct Answer {
 
 void create_tables(PGconn* db) {
     Transaction setup{db};
-    setup.run("SET LOCAL client_min_messages = warning");
     setup.run(redlock::postgres_fence_table);  // also makes instances that start together take turns
     // The upper limit keeps the sum of two balances within 64 bits.
     setup.run(
@@ -91,16 +90,19 @@ Answer transfer(redlock::Redlock& locks, PGconn* db, const Request& request) try
 
     // Record the tokens before you read. From then on, no earlier holder can write.
     Transaction read{db};
+    read.run("SAVEPOINT tokens");
     if (!record_tokens(read, *lock, names)) return {409, "late token"};
     const auto is_same =
         read.run("SELECT (payer = $2 AND payee = $3 AND cents = $4)::int FROM transfers WHERE id = $1", id,
                  payer, payee, cents);
-    if (is_same) return *is_same == 1 ? Answer{200, "already paid"} : Answer{422, "id already used"};
     const auto from = read.run("SELECT balance FROM accounts WHERE id = $1", payer);
     const auto to = read.run("SELECT balance FROM accounts WHERE id = $1", payee);
-    if (!from || !to) return {404, "unknown account"};
+    if (!from || !to) read.run("ROLLBACK TO tokens");  // unknown accounts must not fill the fence's table
+    // Commit before you answer. That waits until the synchronous replica has all that you have read.
     read.commit();
 
+    if (is_same) return *is_same == 1 ? Answer{200, "already paid"} : Answer{422, "id already used"};
+    if (!from || !to) return {404, "unknown account"};
     if (*from < cents) return {402, "too little money"};
     if (lock->remaining() < 2s) return {503, "lock expired"};
     if (!approve(request, *from)) return {403, "not approved"};  // another service, at most 2 s

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The little that the example `transfer` needs from libpq. With libpqxx, use pqxx::work instead.
+// The little that the example `transfer` needs from libpq. With libpqxx, use pqxx::work instead, and watch
+// for warnings as commit() does.
 #pragma once
 
 #include <libpq-fe.h>
@@ -16,8 +17,9 @@
 namespace bank {
 
 struct DatabaseError : std::runtime_error {
-    using std::runtime_error::runtime_error;
-    bool is_in_doubt = false;  ///< the connection broke during COMMIT, which may have taken effect
+    explicit DatabaseError(const std::string& what, bool in_doubt = false)
+        : std::runtime_error{what}, is_in_doubt{in_doubt} {}
+    bool is_in_doubt;  ///< COMMIT may have taken effect, or only on the primary
 };
 
 /// Rolls back unless you commit it. Each thread needs a connection of its own. Errors throw DatabaseError.
@@ -29,6 +31,7 @@ class Transaction {
         // If this process stalls before COMMIT, the server frees its rows for the next holder.
         check(PQexec(db,
                      "BEGIN ISOLATION LEVEL READ COMMITTED;"
+                     "SET LOCAL client_min_messages = warning;"  // for commit()
                      "SET LOCAL idle_in_transaction_session_timeout = '5s';"
                      "SET LOCAL statement_timeout = '10s'"));
     }
@@ -52,14 +55,21 @@ class Transaction {
         return std::stoll(PQgetvalue(rows.get(), 0, 0));
     }
 
+    /// If the transaction has written anything, even what it has rolled back to a savepoint, this waits until
+    /// the synchronous replica has this commit and all earlier ones.
     void commit() {
         is_open_ = false;
-        try {
-            check(PQexec(db_, "COMMIT"));
-        } catch (DatabaseError& error) {
-            error.is_in_doubt = PQstatus(db_) != CONNECTION_OK;
-            throw;
-        }
+        // If that wait is cancelled, the server reports success, with a warning. The warning has no code of
+        // its own and may be translated, so any warning counts.
+        std::string warnings;
+        const auto collect = [](void* all, const char* text) { *static_cast<std::string*>(all) += text; };
+        const PQnoticeProcessor usual = PQsetNoticeProcessor(db_, collect, &warnings);
+        const Rows result{PQexec(db_, "COMMIT"), PQclear};
+        PQsetNoticeProcessor(db_, usual, nullptr);  // if you have set your own, pass its argument
+
+        const bool is_committed = PQresultStatus(result.get()) == PGRES_COMMAND_OK;
+        if (is_committed && warnings.empty()) return;
+        throw DatabaseError{warnings + PQerrorMessage(db_), is_committed || PQstatus(db_) != CONNECTION_OK};
     }
 
    private:

@@ -8,7 +8,7 @@ The cases run at the same time, each on its own accounts, because several wait f
 them when the program sends a certain request, so that they can pause it there or break its connection.
 
 Exits with 77 if PostgreSQL is not installed. $REDIS_SERVER sets the server binary, and $POSTGRES_BIN the folder of
-initdb, postgres and psql.
+initdb, postgres, psql and pg_receivewal.
 """
 
 import concurrent.futures
@@ -70,10 +70,14 @@ def find_postgres():
 
 
 class Servers:
-    """One Redis and one PostgreSQL, on Unix sockets in the directory."""
+    """One Redis and one PostgreSQL, on Unix sockets in the directory.
+
+    PostgreSQL names a synchronous replica, but only the sessions of a Replica's instance wait for it.
+    """
 
     def __init__(self, stack, directory, postgres):
-        self.directory, self.psql = directory, postgres / "psql"
+        self.directory, self.psql, self.receiver = directory, postgres / "psql", postgres / "pg_receivewal"
+        self.replica_in_use = threading.Lock()
         self.node, self.home = directory / "node.sock", directory / "postgres"
         quiet = {"stdin": subprocess.DEVNULL, "stdout": subprocess.DEVNULL, "cwd": directory}
         redis = os.environ.get("REDIS_SERVER") or shutil.which("redis-server") or shutil.which("valkey-server")
@@ -88,7 +92,8 @@ class Servers:
         subprocess.run([*with_us, postgres / "initdb", "--pgdata", self.home, "--auth=trust", "--username=tester",
                         "--no-sync", "--locale=C", "--encoding=UTF8"], check=True, **quiet)
         server = start(stack, [*with_us, postgres / "postgres", "-D", self.home, "-k", self.home, "-p", "5432", "-F",
-                               "-N", "200", "-c", "listen_addresses=", "-c", "log_min_messages=panic"], **quiet)
+                               "-N", "200", "-c", "listen_addresses=", "-c", "log_min_messages=panic",
+                               "-c", "synchronous_standby_names=replica", "-c", "synchronous_commit=local"], **quiet)
         stack.callback(server.wait)
         stack.callback(server.send_signal, signal.SIGQUIT)  # it then ends its children too
         state = self.home / "postmaster.pid"
@@ -205,7 +210,7 @@ class Bank:
     """What a case works with: the accounts a and b, which begin with 100 and 0."""
 
     def __init__(self, stack, program, servers):
-        self.program, self.servers = program, servers
+        self.stack, self.program, self.servers = stack, program, servers
         self.start = lambda **variables: Instance(stack, program, servers, **variables)
         self.instance = self.start()
         self.a, self.b = next(numbers), next(numbers)
@@ -233,6 +238,49 @@ class Bank:
     def outlast_the_lock(self):
         wait_until("both accounts are locked", lambda: self.locked() == 2)
         wait_until("the lock has expired", lambda: self.locked() == 0)
+
+
+class Replica:
+    """The synchronous replica, which is away at first, and an instance that waits for it. Cases take turns at it."""
+
+    WAITING = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
+
+    def __init__(self, bank):
+        self.stack, self.servers, self.process = bank.stack, bank.servers, None
+        self.stack.enter_context(self.servers.replica_in_use)
+        self.stack.callback(self.leave)
+        # A server may be set to hide warnings.
+        self.instance = bank.start(PGOPTIONS="-c synchronous_commit=on -c client_min_messages=error")
+
+    def states(self):
+        return self.servers.sql("SELECT sync_state FROM pg_stat_replication")
+
+    def join(self):
+        folder = tempfile.mkdtemp(dir=self.servers.directory)
+        self.process = start(self.stack, [self.servers.receiver, "--synchronous", "--no-loop", "-D", folder, "-d",
+                                          conninfo(self.servers.home) + " application_name=replica"], env=environment())
+        wait_until("the replica has joined", lambda: self.states() == ["sync"])
+
+    def leave(self):
+        if self.process:
+            self.process.kill()
+        wait_until("the replica has left", lambda: not self.states())
+
+    def is_awaited(self):
+        """Returns True once the instance waits for the replica, or False once it has answered."""
+        answers = self.instance.answers
+        wait_until("it waits or answers", lambda: not answers.empty() or self.servers.sql(f"SELECT pid {self.WAITING}"))
+        return answers.empty()
+
+    def cancel(self):
+        """Cancels the instance's wait for the replica, if it comes to one, and returns the answer."""
+        if self.is_awaited():
+            self.servers.sql(f"SELECT pg_cancel_backend(pid) {self.WAITING}")
+        return self.instance.answer()
+
+    def ask_and_cancel(self, request):
+        self.instance.send(request)
+        return self.cancel()
 
 
 # --- the cases -----------------------------------------------------------------------------------------------
@@ -393,6 +441,37 @@ def a_commit_in_doubt_is_safe_to_repeat(bank):
     for _ in range(8):  # the threads take turns, so those that lost their connections get a request too
         expect(bank.pay("first", 10), "200 already paid")
     expect(bank.state(), (80, 20, 20))
+
+
+@case
+def no_answer_rests_on_what_the_replica_lacks(bank):
+    replica = Replica(bank)
+    expect(bank.pay("rent", 100), "200 paid")  # this instance does not wait, so only the primary has the payment
+    answers = {bank.request("rent", 100): "200 already paid",
+               bank.request("rent", 5): "422 id already used",
+               bank.request("more", 5): "402 too little money",
+               f"lost-{bank.a} {bank.a} {next(numbers)} 5": "404 unknown account"}
+    expect([replica.ask_and_cancel(request) for request in answers], ["500 outcome unknown"] * len(answers))
+    replica.join()
+    expect({request: replica.instance.ask(request) for request in answers}, answers)
+
+
+@case
+def a_cancelled_wait_for_the_replica_is_in_doubt(bank):
+    def lose_replica(statement, _, server):
+        replica.leave()
+        has_left.set()
+        server.sendall(statement)
+    replica, has_left = Replica(bank), threading.Event()
+    replica.join()
+    replica.instance.database.at(b"BEGIN", WRITE, lose_replica)
+    replica.instance.send(bank.request("rent", 10))
+    wait_until("the handler begins to write", has_left.is_set)
+    expect((replica.cancel(), bank.state()), ("500 outcome unknown", (90, 10, 10)))
+    replica.instance.send(bank.request("rent", 10))
+    expect(replica.is_awaited(), True)
+    replica.join()
+    expect((replica.instance.answer(), bank.state()), ("200 already paid", (90, 10, 10)))
 
 
 @case
