@@ -5,9 +5,12 @@
 //   leader URI,URI,... --follow    a client, which never leads
 
 #include <exception>
+#include <format>
 #include <iostream>
 #include <stop_token>
 #include <string>
+#include <string_view>
+#include <utility>
 
 #include <redlock/inspect.hpp>
 #include <redlock/leader.hpp>
@@ -33,14 +36,25 @@ void stand_by(const std::string& nodes, const std::string& address, const std::s
     redlock::LeaderElection{locks, "example/leader", lead, {.ttl = 2s}}.run(stop);
 }
 
+// [follow]
+// Updates the address, which is empty if there is none to talk to, and returns what it has found.
+std::string_view find_leader(redlock::Redlock& locks, std::string& address) {
+    using enum redlock::Inspection::State;
+    const redlock::Inspection seen = locks.inspect("example/leader").value();
+    if (seen.state == undecided) return "no quorum agrees";  // keep the last address
+    address = seen.owner;
+    if (seen.state == available) return "nobody leads";
+    return address.empty() ? "the leader names no address" : "the leader has an address";
+}
+// [follow end]
+
 void follow(const std::string& nodes, const std::stop_token& stop) {
     redlock::Redlock locks{redlock::Settings::from({{"nodes", nodes}})};
-    for (std::string address; !stop.stop_requested(); example::pause(250ms, stop)) {
-        const redlock::Inspection seen = locks.inspect("example/leader").value();
-        // If no quorum agrees, keep the last address.
-        if (seen.state == redlock::Inspection::State::undecided || seen.owner == address) continue;
-        address = seen.owner;
-        std::cout << "the client talks to " << (address.empty() ? "nobody" : address) << std::endl;
+    for (std::string address, said; !stop.stop_requested(); example::pause(250ms, stop)) {
+        const std::string_view finding = find_leader(locks, address);
+        const std::string news =
+            std::format("{}: the client talks to {}", finding, address.empty() ? "nobody" : address);
+        if (std::exchange(said, news) != news) std::cout << news << std::endl;
     }
 }
 

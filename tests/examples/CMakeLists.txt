@@ -18,6 +18,8 @@ foreach(name IN ITEMS cache leader prefix production service)
   set_property(TEST examples.recipe.${name} APPEND PROPERTY LABELS gate)
   add_dependencies(redlock_gate example_${name})
 endforeach()
+set_property(TEST examples.recipe.leader APPEND PROPERTY LABELS manual)
+add_dependencies(redlock_manual example_leader)
 
 if(TARGET redlock_command)
   redlock_example_test(examples.recipe.will check_will.sh $<TARGET_FILE:example_will> $<TARGET_FILE:redlock_command>)
