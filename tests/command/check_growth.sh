@@ -29,10 +29,11 @@ another_list() {
 # Starts a cluster of one server, and sets `port`. Its bus listens 10000 above.
 start_cluster() {
     local tries
+    find_cluster_options
     for ((tries = 0; tries < 10; ++tries)); do
         port=$((12000 + RANDOM % 10000))
         launch cluster.log "${REDIS_SERVER:-$(command -v redis-server || command -v valkey-server)}" --bind 127.0.0.1 \
-            --port "$port" --unixsocket "$directory/node5.sock" --save '' --dir "$directory" --cluster-enabled yes
+            --port "$port" --unixsocket "$directory/node5.sock" --save '' --dir "$directory" "${cluster_options[@]}"
         says cluster.log 'eady to accept|in use'
         if ! grep -q 'in use' "$directory/cluster.log"; then break; fi
     done

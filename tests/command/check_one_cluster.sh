@@ -49,7 +49,8 @@ a_copy_over_the_network_starts_no_quarantine_nor_does_the_end_of_its_backlog() {
     runs_at_once
 }
 
-server_options=(--bind 127.0.0.1 --port "$port" --cluster-enabled yes --cluster-announce-ip 127.0.0.1 --repl-diskless-sync no
+find_cluster_options
+server_options=(--bind 127.0.0.1 --port "$port" "${cluster_options[@]}" --cluster-announce-ip 127.0.0.1 --repl-diskless-sync no
     --cluster-node-timeout 500)
 start_new_servers master
 query master cluster addslots {0..16383}

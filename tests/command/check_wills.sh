@@ -205,7 +205,8 @@ for port in random.sample(range(10000, 20000), 100):
         probes = [socket.create_server(("127.0.0.1", each)) for each in (port, port + 10000)]
         break
 print(port)')
-    server_options=(--bind 127.0.0.1 --port "$port" --cluster-enabled yes --cluster-announce-ip 127.0.0.1)
+    find_cluster_options
+    server_options=(--bind 127.0.0.1 --port "$port" "${cluster_options[@]}" --cluster-announce-ip 127.0.0.1)
     start_new_servers member
     query member cluster addslots {0..16383} >/dev/null
     await 'the cluster does not start' is_up

@@ -460,7 +460,9 @@ class Cluster(FleetCase):
         node = f"{self.folder}/member"
         with socket.create_server(("127.0.0.1", 0)) as first, socket.create_server(("127.0.0.1", 0)) as second:
             port, bus = (str(probe.getsockname()[1]) for probe in (first, second))
-        self.start(SERVER, "--bind", "127.0.0.1", "--port", port, "--unixsocket", node, "--save", "",
+        with open(shutil.which(SERVER), "rb") as program:  # Redis 8.12 needs this option, and others refuse it
+            option = ["--cluster-bus-port-protected-mode", "no"] * (b"cluster-bus-port-protected" in program.read())
+        self.start(SERVER, "--bind", "127.0.0.1", "--port", port, "--unixsocket", node, "--save", "", *option,
                    "--cluster-enabled", "yes", "--cluster-port", bus, "--cluster-announce-ip", "127.0.0.1")
         wait_until(lambda: query(node, "CLUSTER", "ADDSLOTSRANGE", "0", "16383") == "+OK")
         self.assertEqual(query(node, "ACL", "SETUSER", "locks", *CLUSTER_RIGHTS.split()), "+OK")

@@ -6,6 +6,7 @@ Then it tidies up. If older data will come back, it first yields two times betwe
 """
 
 import contextlib
+import shutil
 import time
 
 from server import Refused, Server, fields, wait_for
@@ -249,8 +250,11 @@ class Cluster(Replicated):
     """Three masters, and a replica of the one that has the tag."""
 
     def start(self):
-        members = [self._add("cluster-enabled yes", "cluster-node-timeout 1500", "cluster-replica-validity-factor 0")
-                   for _ in range(4)]
+        settings = ["cluster-enabled yes", "cluster-node-timeout 1500", "cluster-replica-validity-factor 0"]
+        with open(shutil.which(self._run.program), "rb") as program:
+            if b"cluster-bus-port-protected-mode" in program.read():  # Redis 8.12 needs it, and others refuse it
+                settings.append("cluster-bus-port-protected-mode no")
+        members = [self._add(*settings) for _ in range(4)]
         master, replica, *self._voters = members
         self._group = [master, replica]
         self._slot = master.ask("CLUSTER", "KEYSLOT", "locks")

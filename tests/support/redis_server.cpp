@@ -154,13 +154,25 @@ void RedisServer::start() {
     process_.start(command);
 }
 
+// Redis 8.12 starts no member without this line, and other servers refuse it.
+static std::string cluster_bus_line() {
+    static const std::string line = [] {
+        std::ostringstream bytes;
+        bytes << std::ifstream{server_program(), std::ios::binary}.rdbuf();
+        return bytes.view().contains("cluster-bus-port-protected-mode")
+                   ? "cluster-bus-port-protected-mode no\n"
+                   : "";
+    }();
+    return line;
+}
+
 void RedisServer::write_configuration() const {
     std::ofstream file{directory_.file("redis.conf"), std::ios::trunc};
     file << "daemonize no\nbind 127.0.0.1\nport " << port_ << "\nunixsocket " << socket_path() << "\ndir "
          << directory_.path().string() << "\nsave \"\"\n"
          << "appendonly " << (options_.append_only ? "yes\nappendfsync always\n" : "no\n");
     if (!options_.password.empty()) file << "requirepass \"" << options_.password << "\"\n";
-    if (options_.is_cluster_member) file << "cluster-enabled yes\n";
+    if (options_.is_cluster_member) file << "cluster-enabled yes\n" << cluster_bus_line();
     if (options_.tls) file << options_.tls->lines(tls_port_);
     for (const auto& user : options_.users) file << "user " << user << '\n';
     if (!client_options(options_, {}).user.empty()) {

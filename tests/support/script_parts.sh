@@ -43,7 +43,15 @@ start_new_servers() {
     for node in "$@"; do await 'a server did not start' test -S "$directory/$node.sock"; done
 }
 
-# start_servers <name>...: the same, with an old mark, so that the first lock begins no quarantine.
+# Sets `cluster_options` to those of a cluster's member. Redis 8.12 needs one that other servers refuse.
+find_cluster_options() {
+    cluster_options=(--cluster-enabled yes)
+    if grep -q cluster-bus-port-protected-mode "$(command -v "${REDIS_SERVER:-redis-server}" || command -v valkey-server)"; then
+        cluster_options+=(--cluster-bus-port-protected-mode no)
+    fi
+}
+
+# start_servers <name>...: like start_new_servers, with an old mark, so that the first lock begins no quarantine.
 start_servers() {
     start_new_servers "$@"
     write_old_marks "$@"
