@@ -12,6 +12,9 @@ foreach(component IN LISTS CPACK_COMPONENTS_ALL)
   set(share "${CPACK_TEMPORARY_DIRECTORY}/${component}${CPACK_PACKAGING_INSTALL_PREFIX}/share")
   set(doc "${share}/doc/${${name_variable}}")
 
+  if(EXISTS "${share}/doc/redlock") # no two packages may have the same file
+    file(RENAME "${share}/doc/redlock" "${doc}")
+  endif()
   file(WRITE "${doc}/copyright"
        "Copyright ${year} ${CPACK_PACKAGE_VENDOR}\n\n"
        "License: Apache-2.0. The full text is in /usr/share/common-licenses/Apache-2.0.\n")

@@ -147,6 +147,12 @@ install)
     for file in rules.yml dashboard.json; do
         cmp -- "$source_dir/examples/metrics/$file" "$REDLOCK_PREFIX/share/redlock/$file" || fail "$file is not installed"
     done
+    for component in redlock-dev redlock-c tools; do
+        "$cmake" --install "$REDLOCK_BINARY_DIR" --prefix "$scratch/$component" --component $component
+        while read -r page; do
+            [[ -s $scratch/$component/share/doc/redlock/$page ]] || fail "$component lacks $page, which a message names"
+        done < <(grep -rhE '^[^/]*"' "$source_dir"/{include,src,tools/command} | grep -oE 'docs/[a-z/-]+\.md' | sort -u)
+    done
     for component in redlock-dev redlock-c redlock-c-dev tools; do
         "$cmake" --install "$REDLOCK_BINARY_DIR" --prefix "$scratch/component" --component $component
     done

@@ -72,6 +72,10 @@ finds redlock::compiled -DREDLOCK_PREBUILT=ON || fail 'the shared library is not
     fail 'libredlock-c-dev lacks a dependency'
 [[ $(dpkg-deb --info libredlock-c1_*.deb shlibs) == 'libredlock-c 1 libredlock-c1 (>= '* ]] ||
     fail "dpkg-shlibdeps would not make a user's package depend on libredlock-c1"
+for package in redlock-dev redlock-tools libredlock-c1; do
+    [[ $(dpkg-deb --contents "$package"_*.deb) == *"/usr/share/doc/$package/docs/operate/nodes.md"* ]] ||
+        fail "$package lacks the pages that its messages name"
+done
 for package in libredlock-c*.deb; do dpkg-deb --extract "$package" root; done
 libdir=$(dirname -- root/usr/lib/*/libredlock-c.so.1)
 # shellcheck disable=SC2046  # several words

@@ -66,6 +66,7 @@ declare -A reads=(
         tests/platforms/*.sh'
     # The other parts run these tests too, but only this one runs again if a document changes.
     [manual]="*.md $code tools/command examples tests/support tests/shims tests/command tests/consumer tests/examples/*.py
+        tests/examples/check_leader.sh
         tests/sim/timelines* $(echo tests/integration/{readme_errors,rights,native_release,cluster,fencing_postgres}_test.cpp)"
     [seeds]="$(folders_of sim) !*_test.cpp tests/runner/search.sh"
     [fuzz]="$(folders_of fuzz sim) !*_test.cpp tests/runner/search.sh"
