@@ -4,12 +4,14 @@
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <array>
 #include <atomic>
 #include <cerrno>
 #include <chrono>
@@ -198,6 +200,27 @@ TEST(StopOnSignals, throws_without_descriptors_and_works_afterwards) {
         ::setrlimit(RLIMIT_NOFILE, &limit);
         EXPECT_TRUE(fires_on(SIGTERM, stop_on_signals()));
     });
+}
+
+// The header names the calls of each kind.
+TEST(StopOnSignals, ends_a_poll_unless_its_thread_blocks_the_signal) {
+    for (const bool is_blocked : {false, true}) {
+        in_own_process([is_blocked] {
+            const std::stop_token stop = stop_on_signals();
+            std::array<int, 2> ends{};
+            ASSERT_EQ(::pipe(ends.data()), 0);
+            sigset_t term;
+            sigemptyset(&term);
+            sigaddset(&term, SIGTERM);
+            ::pthread_sigmask(is_blocked ? SIG_BLOCK : SIG_UNBLOCK, &term, nullptr);
+            const std::jthread sender{[&, polling = ::pthread_self()](const std::stop_token& done) {
+                EXPECT_TRUE(!is_blocked || (fires_on(SIGTERM, stop) && ::write(ends[1], "", 1) == 1));
+                while (!is_blocked && !done.stop_requested()) ::pthread_kill(polling, SIGTERM);
+            }};
+            pollfd readable{ends[0], POLLIN, 0};
+            EXPECT_EQ(::poll(&readable, 1, 20'000), is_blocked ? 1 : -1);
+        });
+    }
 }
 
 }  // namespace
