@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Only one waiter per resource and Redlock contends. The others wait in the local queue, first come first
 // served.
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <memory>
@@ -203,6 +204,49 @@ TEST(WaitingInOrder, the_local_queue_serves_in_the_order_of_arrival) {
     ASSERT_TRUE(held.unlock());
     for (auto& one : waiting) EXPECT_TRUE(one.get());
     EXPECT_EQ(order, (std::vector<std::size_t>{0, 1, 2, 3, 4, 5, 6, 7}));
+}
+
+// Returns the failure of a call that stands behind a patient one, and so asks no node.
+Failure failure_behind_another(RedisServer& server, const auto& trouble) {
+    Options options;
+    options.connect_timeout = 1min;
+    options.quorum_timeout = 1min;
+    options.retry = {.base = 1h, .cap = 1h};
+    Watched client{{server.uri()}, options};
+    trouble(client.locks);
+    std::stop_source stop;
+    const auto before = client.clock.wall_readings();
+    auto front = wait_in_thread(client.locks, "name", {.ttl = 1h, .wait = 1h, .stop = stop.get_token()});
+    EXPECT_TRUE(eventually(patience, [&] { return client.clock.wall_readings() > before; }));
+    Failure failure{errc::contended};
+    EXPECT_TRUE(eventually(patience, [&] {  // it may overtake the other call
+        failure = client.locks.lock("name", {.ttl = 1h, .wait = 200ms, .wait_unreachable = 1h}).error();
+        return failure.attempts() == 0;
+    }));
+    stop.request_stop();
+    return failure;
+}
+
+TEST(WaitingInLine, a_waiter_that_has_asked_no_node_gives_the_reason_of_the_node) {
+    RedisServer full;
+    const Failure refused =
+        failure_behind_another(full, [&](auto&) { full.query({"CONFIG", "SET", "maxmemory", "1"}); });
+    EXPECT_EQ(refused, errc::unreachable);
+    EXPECT_THAT(refused.message(), testing::HasSubstr("OOM"));
+
+    RedisServer guarded{{.password = "secret"}};
+    EXPECT_TRUE(failure_behind_another(guarded, [](auto&) {}).is_login_refused());
+
+    for (const bool was_connected : {true, false}) {
+        RedisServer hung;
+        const Failure silent = failure_behind_another(hung, [&](auto& locks) {
+            EXPECT_TRUE(!was_connected || got(locks.lock("warm-up", for_long)));
+            hung.pause();
+        });
+        EXPECT_EQ(silent, errc::unreachable);
+        EXPECT_THAT(silent.message(),
+                    testing::AllOf(testing::HasSubstr(hung.uri()), testing::HasSubstr("disk")));
+    }
 }
 
 }  // namespace

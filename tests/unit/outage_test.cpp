@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <chrono>
+#include <memory>
 #include <optional>
 #include <string_view>
 
@@ -13,6 +14,14 @@ namespace {
 
 using namespace std::chrono_literals;
 using Ms = std::chrono::milliseconds;
+
+auto silence() { return std::make_shared<Failure>(errc::unreachable); }
+
+auto pause() {
+    auto failure = silence();
+    failure->set_quarantine_remaining(30s);
+    return failure;
+}
 
 TEST(Outage, R55_counts_from_the_first_silence_or_from_the_start_of_the_call) {
     const struct {
@@ -31,9 +40,9 @@ TEST(Outage, R55_counts_from_the_first_silence_or_from_the_start_of_the_call) {
         TimePoint now = zero;
         for (const char event : row.events) {
             now = now + 1s;
-            event == 's' ? static_cast<void>(outage.on_failure(now, false)) : outage.on_answer();
+            event == 's' ? static_cast<void>(outage.on_failure(now, silence())) : outage.on_answer();
         }
-        EXPECT_EQ(outage.has_begun(), row.events.ends_with('s'));
+        EXPECT_EQ(outage.last() != nullptr, row.events.ends_with('s'));
         EXPECT_EQ(outage.deadline_for(zero + row.began, {.wait_unreachable = row.accepted}),
                   row.deadline ? std::optional{zero + *row.deadline} : std::nullopt);
     }
@@ -54,11 +63,11 @@ TEST(Outage, R81_a_pause_counts_for_wait_unreachable_but_is_no_silence) {
     const TimePoint zero;
     const LockOptions mutex{.inner = {.wait_in_silence = 1s}};
     Outage outage;
-    EXPECT_TRUE(outage.on_failure(zero + 1s, /*is_pause=*/true));
+    EXPECT_TRUE(outage.on_failure(zero + 1s, pause()));
     EXPECT_FALSE(outage.deadline_for(zero, mutex));
-    EXPECT_TRUE(outage.on_failure(zero + 2s, /*is_pause=*/false));
+    EXPECT_TRUE(outage.on_failure(zero + 2s, silence()));
     EXPECT_EQ(outage.deadline_for(zero, mutex), zero + 3s);
-    EXPECT_FALSE(outage.on_failure(zero + 3s, /*is_pause=*/true));
+    EXPECT_FALSE(outage.on_failure(zero + 3s, pause()));
     EXPECT_FALSE(outage.deadline_for(zero, mutex));
     EXPECT_EQ(outage.deadline_for(zero, {.wait_unreachable = 5s}), zero + 6s);
 }

@@ -93,7 +93,8 @@ TEST_F(Patient, R54_a_timeout_names_the_round_trip_of_the_nearest_quorum) {
     hang_all();
     EXPECT_EQ(time_to_fail(locks, {.ttl = 1min}), 1s);
     EXPECT_THAT(message, HasSubstr("no decision within 1000 ms, and the best recent round trip is 0.20 ms: "
-                                   "check Redis and the network, or raise Options::quorum_timeout ["));
+                                   "check Redis, its disk if it has appendonly on, and the network, or raise "
+                                   "Options::quorum_timeout ["));
 }
 
 TEST_F(Patient, R54_a_far_node_takes_the_place_of_a_near_one) {
@@ -276,7 +277,10 @@ TEST_F(Patient, a_timeout_names_the_round_trip_and_the_option_that_helps) {
     time_to_fail(locks, {});
     EXPECT_THAT(message, HasSubstr("or raise Options::quorum_timeout, and the ttl to ten times that"));
     EXPECT_EQ(time_to_fail(locks, {}), 220ms);
-    EXPECT_THAT(message, HasSubstr(" s, so attempts fail early: check Redis and the network ["));
+    EXPECT_THAT(
+        message,
+        HasSubstr(
+            " s, so attempts fail early: check Redis, its disk if it has appendonly on, and the network ["));
 }
 
 TEST_F(Patient, a_timeout_in_an_outage_names_the_outage_and_not_its_own_short_wait) {

@@ -196,7 +196,8 @@ class LogObserver : public Observer {
         std::string_view end;
     };
 
-    static constexpr const char* renewal_remedy = "check Redis, its load and the network, or raise the ttl";
+    static constexpr const char* renewal_remedy =
+        "check Redis, its load, its disk if it has appendonly on, and the network; or raise the ttl";
 
     [[nodiscard]] static Words words_for(Health state) noexcept {
         switch (state) {
@@ -215,12 +216,13 @@ class LogObserver : public Observer {
             return {"Redis no longer has it", "look for deletions, and for a restart from an old snapshot"};
         if (event.reason == LostEvent::Reason::unconfirmed) {
             return {"Redis has not confirmed it for the time of the quarantine",
-                    "check Redis and the network, or raise the quarantine in all clients"};
+                    "check Redis, its disk if it has appendonly on, and the network; or raise the quarantine "
+                    "in all clients"};
         }
         if (event.reason == LostEvent::Reason::renew_limit) {
             return {"it was renewed up to its renew_limit",
-                    "raise LockOptions::renew_limit; if a leader has outlasted its term, raise "
-                    "LeaderOptions::stop_time"};
+                    "find out why the work took so long, or raise that limit; if a leader has outlasted its "
+                    "term, raise its stop_time"};
         }
         if (!event.nodes.empty()) return {"it expired", renewal_remedy};
         return {"it expired",

@@ -37,6 +37,7 @@ struct Wording {
     std::string_view cert = "TlsOptions::cert_file";
     std::string_view key = "TlsOptions::key_file";
     std::string_view server_name = "TlsOptions::server_name";
+    std::string_view no_verify = "TlsOptions::verify = false";
 
     std::string_view quarantine = "Options::restart_quarantine";
     std::string_view no_quarantine = "REDLOCK_QUARANTINE=0 (or Options::restart_quarantine = 0)";
@@ -51,7 +52,7 @@ struct Wording {
     std::string_view connect_timeout = "Options::connect_timeout";
     std::string_view backlog = "Options::backlog";
 
-    std::string_view wait = "LockOptions::wait";
+    std::string_view wait = "LockOptions::wait, and wait_unreachable if it is set";
     std::string_view wait_unreachable = "LockOptions::wait or wait_unreachable";
     std::string_view endless = "redlock::forever";
     std::string_view check = "check(name), with the name of a resource";
@@ -63,6 +64,9 @@ inline constexpr Wording cxx_wording{};
 [[nodiscard]] const Wording& wording_of(const auto& options) noexcept {
     return options.wording ? *options.wording : cxx_wording;
 }
+
+/// What to do about late answers. A client asks whether a node is durable only if the quarantine is off.
+inline constexpr std::string_view if_late = "check Redis, its disk if it has appendonly on, and the network";
 
 /// Returns the end of a remedy, or nothing if the reader has no such setting.
 [[nodiscard]] inline std::string or_raise(std::string_view name) {

@@ -91,7 +91,6 @@ class Deadlines {
         const std::size_t answered = round.tally.answered();
         if (round.verdict() != Verdict::timed_out || !round.patience || answered >= quorum()) return {};
         if (round.allowance == Allowance::connections) return {};
-        constexpr std::string_view check = ": check Redis and the network";
         Trips silences;  // before the round
         for (std::size_t i = 0; i < context_.size(); ++i) {
             if (round.ballots[i].vote == Vote::timeout && nodes_[i].is_up)
@@ -102,12 +101,12 @@ class Deadlines {
         const std::chrono::nanoseconds silence = silences[quorum() - answered - 1];
         const std::chrono::nanoseconds waited = round.deadline - round.timed_from();
         if (is_in_outage(round.limited_by, silence, waited)) {
-            return joined({"no answer for ", in_seconds(silence + waited), ", so attempts fail early", check,
-                           round.limited_by == LimitedBy::wait ? remedy_for(LimitedBy::wait) : ""});
+            return joined({"no answer for ", in_seconds(silence + waited), ", so attempts fail early: ",
+                           if_late, round.limited_by == LimitedBy::wait ? remedy_for(LimitedBy::wait) : ""});
         }
         return joined({"no decision within ", std::chrono::round<std::chrono::milliseconds>(waited).count(),
                        " ms, and the best recent round trip is ",
-                       in_ms(std::chrono::ceil<std::chrono::microseconds>(round_trip())), check,
+                       in_ms(std::chrono::ceil<std::chrono::microseconds>(round_trip())), ": ", if_late,
                        remedy_for(round.limited_by)});
     }
 

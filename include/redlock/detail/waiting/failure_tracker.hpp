@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -49,6 +50,10 @@ class FailureTracker {
         const TimeBudget& budget = waiter_.budget();
         if (!has_passed(budget.began + std::min(budget.wait, waiter_.silence_limit()), engine_.now()))
             return false;
+        const auto knows_holder = [](const LocalQueue& queue) { return queue.held || queue.taken_until; };
+        if (has_passed(budget.wait_ends(), engine_.now()) && !engine_.nodes().has_connected_quorum() &&
+            !queues_.read(waiter_, knows_holder))
+            return true;
         // The waiter's budget may date from before a far node had logged in.
         auto limit = engine_.deadlines().attempt_time(waiter_.spec->rounds_per_attempt(), {waiter_.how.ttl});
         if (!has_passed(budget.wait_ends(), engine_.now())) limit = std::max(limit, waiter_.silence_limit());
@@ -66,21 +71,27 @@ class FailureTracker {
         return !engine_.nodes().has_been_let_in() || lacks_right(*failure_);
     }
 
-    /// Returns the failure of a call whose wait ends between attempts.
+    /// Returns the failure of a call whose wait ends between attempts. In an outage, that is what the nodes
+    /// have last said to any waiter. Only the driver may pass `is_silent`.
     [[nodiscard]] Failure reason(bool is_silent = false) const {
         const TimePoint now = engine_.now();
         bool holds = false;
+        std::shared_ptr<const Failure> outage;
         const auto taken_until = queues_.read(waiter_, [&](const LocalQueue& queue) {
-            is_silent = is_silent || queue.outage.has_begun();
+            outage = queue.outage.last();
             const LeasePtr& own = queue.held || !waiter_.spec->is_exclusive() ? queue.held : queue.shared;
             holds = static_cast<bool>(own);
             return own ? own->valid_until() : queue.taken_until;
         });
-        const char* const why = is_silent ? "this process's other waiters got no decision on "
-                                : holds   ? "this process itself holds "
-                                          : "other callers in this process are waiting for ";
-        Failure failure{is_silent ? errc::unreachable : errc::contended, why + describe(*waiter_.spec)};
-        if (is_silent) return failure_.value_or(failure);
+        if (outage) {
+            Failure failure = *outage;
+            failure.set_attempts(attempts_);
+            return failure;
+        }
+        if (is_silent) return failure_ ? *failure_ : unanswered();
+        const char* const why =
+            holds ? "this process itself holds " : "other callers in this process are waiting for ";
+        Failure failure{errc::contended, why + describe(*waiter_.spec)};
         if (failure_ && !holds) failure = *failure_;
         failure.set_attempts(attempts_);
         std::optional<std::chrono::milliseconds> left;
@@ -98,6 +109,13 @@ class FailureTracker {
     }
 
    private:
+    /// Another waiter's attempt is still open.
+    [[nodiscard]] Failure unanswered() const {
+        Failure failure{errc::unreachable, describe(*waiter_.spec), engine_.nodes().silence_reports()};
+        failure.set_advice(joined({"another waiter of this process has no answer yet: ", if_late}));
+        return failure;
+    }
+
     Engine& engine_;
     const LocalQueues& queues_;
     const Waiter& waiter_;
