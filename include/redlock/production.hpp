@@ -86,7 +86,7 @@ struct Settings {
     /// - REDLOCK_SENTINEL_USER, and REDLOCK_SENTINEL_PASSWORD or REDLOCK_SENTINEL_PASSWORD_FILE;
     /// - REDLOCK_QUARANTINE, REDLOCK_FENCE_TTL, REDLOCK_FENCE_SUFFIX, REDLOCK_QUEUE_SUFFIX and
     ///   REDLOCK_META_PREFIX;
-    /// - REDLOCK_CA, REDLOCK_CERT, REDLOCK_KEY and REDLOCK_SERVER_NAME.
+    /// - REDLOCK_CA, REDLOCK_CERT, REDLOCK_KEY, REDLOCK_SERVER_NAME and REDLOCK_TLS_VERIFY.
     ///
     /// For rediss:// nodes, include <redlock/tls.hpp> and pass `redlock::openssl_tls`. An empty variable
     /// counts as unset. A program with setuid, setgid or file capabilities reads no variable.

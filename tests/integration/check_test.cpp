@@ -279,7 +279,7 @@ TEST(Check, An_old_server_is_found) {
     EXPECT_EQ(found(report, Code::too_old, 1).severity, Severity::note) << report;
     EXPECT_THAT(found(report, Code::too_old, 2).what, HasSubstr("not found"));
     EXPECT_EQ(found(report, Code::replicated, 2).what, "it has 1 replica");
-    EXPECT_EQ(found(report, Code::durability_unknown, 2).severity, Severity::note);
+    EXPECT_EQ(found(report, Code::durability_unknown, 2).severity, Severity::warning);
 }
 
 TEST(Check, Even_numbers_and_single_nodes_are_noted) {

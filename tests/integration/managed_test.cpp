@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <atomic>
 #include <chrono>
 #include <future>
 #include <string>
@@ -57,6 +58,18 @@ TEST(Managed, a_proxy_that_hides_its_cluster_and_its_memory_is_a_plain_node) {
     EXPECT_THAT(report_on(service.cluster_uri(), patient()), HasSubstr("set: redis:// or rediss://"));
 }
 
+// INFO lacks what it lacks on Azure Cache for Redis and on Upstash.
+TEST(Managed, a_service_that_hides_its_persistence_is_fit_only_with_the_quarantine) {
+    for (const char* also_hidden : {"connected_slaves", "run_id"}) {
+        RedisServer server{{.append_only = true}};
+        const ManagedService service{
+            server, {.hidden_fields = {"aof_enabled", "master_replid", "uptime_in_seconds", also_hidden}}};
+        expect_locks_to_work(service.uri(), patient());
+        EXPECT_THAT(report_on(service.uri(), patient()), testing::Not(HasSubstr("not fit")));
+        EXPECT_THAT(report_on(service.uri(), without_quarantine()), HasSubstr("warning durability_unknown"));
+    }
+}
+
 TEST(Managed, a_server_that_evicts_is_reported_without_its_maxmemory) {
     RedisServer server{{.arguments = {"--maxmemory", "100mb", "--maxmemory-policy", "volatile-lru"}}};
     const ManagedService service{server, {.hidden_fields = {"maxmemory", "maxmemory_human"}}};
@@ -102,6 +115,64 @@ TEST(Managed, a_service_without_TIME_in_scripts_says_what_works) {
     options.fencing = false;
     expect_locks_to_work(service.cluster_uri(), options);
     expect_locks_to_work(service.cluster_uri(), options, one_of("{t}a", 2));
+}
+
+// The errors of these two tests are those of Valkey 9.1.0 and 9.2.2.
+TEST(Managed, a_server_without_Lua_grants_nothing_and_is_not_fit) {
+    RedisServer server;
+    std::atomic<bool> has_lua{true};
+    const auto error_for = [&](const Request& request) -> std::string {
+        if (has_lua) return "";
+        if (request[0] == "EVALSHA") return "NOSCRIPT No matching script.";
+        return request[0] == "EVAL" || request[0] == "SCRIPT" ? "ERR Could not find scripting engine 'lua'"
+                                                              : "";
+    };
+    const ManagedService service{server, {.error_for = error_for}};
+    Redlock connected{service.uri(), patient()};
+    ASSERT_TRUE(connected.check().value().is_fit());
+    has_lua = false;
+    const auto names_lua = AllOf(HasSubstr("error command_failed"), HasSubstr("set: load its Lua module"));
+    EXPECT_THAT(to_string(connected.check().value()), names_lua);
+    EXPECT_THAT(report_on(service.uri(), patient()), names_lua);
+    Options unfenced = without_quarantine();
+    unfenced.fencing = false;  // SET would work, but no release
+    EXPECT_THAT(why_no_lock(service.uri(), unfenced), HasSubstr("scripting engine"));
+    has_lua = true;
+    EXPECT_TRUE(got(connected.lock("a", {.wait = patience})));
+}
+
+TEST(Managed, a_missing_right_to_a_database_has_its_own_remedy) {
+    RedisServer server;
+    std::atomic<bool> may{true};
+    const auto error_for = [&](const Request& request) {
+        const bool needs_it = request[0].starts_with("EVAL") || request[0] == "SELECT" || request[0] == "GET";
+        return std::string{needs_it && !may ? "NOPERM No permissions to access database" : ""};
+    };
+    const ManagedService service{server, {.error_for = error_for}};
+    Redlock connected{service.uri(), patient()};
+    ASSERT_TRUE(connected.check().value().is_fit());
+    may = false;
+    const auto names_it = AllOf(HasSubstr("set: the user's database in"), testing::Not(HasSubstr("+eval")));
+    EXPECT_THAT(to_string(connected.check().value()), names_it);
+    for (const char* database : {"", "/2"}) {
+        EXPECT_THAT(report_on(service.uri() + database, patient()), names_it);
+        EXPECT_TRUE(
+            (Redlock{service.uri() + database, patient()}.try_lock("a", 60s).error().is_login_refused()));
+    }
+}
+
+TEST(Managed, a_probe_that_fails_is_no_success) {
+    RedisServer server;
+    for (const auto& [command, finding] : {std::pair{"SET", "error command_failed"},
+                                           {"PEXPIRE", "error command_failed"},
+                                           {"PUBLISH", "warning command_failed"}}) {
+        const auto error_for = [&](const Request& request) {
+            return std::string{request[0] == command ? "ERR max daily request limit exceeded" : ""};
+        };
+        const ManagedService service{server, {.error_for = error_for}};
+        EXPECT_THAT(report_on(service.uri(), patient()),
+                    AllOf(HasSubstr(finding), HasSubstr("daily request")));
+    }
 }
 
 }  // namespace

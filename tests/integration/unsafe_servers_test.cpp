@@ -164,7 +164,54 @@ TEST(UnsafeServers, Garnet_needs_its_transaction_mode) {
         AllOf(HasSubstr("Garnet 2.1.4"), HasSubstr("warning atomicity_unknown"), HasSubstr("--storage-tier"),
               HasSubstr("warning not_durable"), HasSubstr("restart it with --aof")));
     EXPECT_THAT(all_said_about({{"server", server}, {"persistence", "TailAddress:64\r\n"}}),
-                AllOf(HasSubstr("note durability_unknown"), Not(HasSubstr("twice"))));
+                AllOf(HasSubstr("warning durability_unknown"), Not(HasSubstr("twice"))));
+}
+
+// The replies are those of Redis 8.12.2.
+TEST(UnsafeServers, a_preloaded_file_or_a_running_backup_is_not_durable) {
+    const auto about = [](const char* persistence, const char* preload) {
+        return all_said_about({{"server", "redis_version:8.12.2\r\n"},
+                               {"persistence", persistence},
+                               {"appendfsync", "always"},
+                               {"preload-file", preload}});
+    };
+    const char* const durable = "aof_enabled:1\r\nbackup_in_progress:1\r\naof_current_size:88\r\n";
+    EXPECT_THAT(about(durable, ""), Not(testing::ContainsRegex("durab|twice")));
+    EXPECT_THAT(about(durable, "rdb:/backup.rdb"),
+                AllOf(HasSubstr("warning not_durable"), HasSubstr("set: remove preload-file")));
+    EXPECT_THAT(
+        about("aof_enabled:1\r\naof_rewrite_in_progress:1\r\nbackup_in_progress:1\r\n", ""),
+        AllOf(HasSubstr("appendonly is no"), HasSubstr("a restart forgets"), Not(HasSubstr("rewrite"))));
+}
+
+TEST(UnsafeServers, a_server_that_hides_its_persistence_is_not_durable) {
+    EXPECT_THAT(all_said_about({{"server", "redis_version:6.2.0\r\n"}, {"appendfsync", "always"}}),
+                AllOf(HasSubstr("warning durability_unknown"), HasSubstr("twice: it hides whether")));
+    const RedisServer without_config{{.append_only = true, .arguments = {"--rename-command", "CONFIG", ""}}};
+    Redlock locks{without_config.uri(), without_quarantine()};
+    EXPECT_EQ(finding_of(locks, Finding::Code::durability_unknown).value().severity, Severity::warning);
+    EXPECT_TRUE((Redlock{without_config.uri(), patient()}.check().value().is_fit()));
+
+    const RedisServer limited{
+        {.append_only = true, .users = {"poor on >secret ~* allchannels +@all -config"}}};
+    Redlock as_poor{"unix://poor:secret@" + limited.socket_path(), without_quarantine()};
+    EXPECT_EQ(finding_of(as_poor, Finding::Code::durability_unknown).value().severity, Severity::note);
+}
+
+// The load ends between the login's INFO and its scripts.
+TEST(UnsafeServers, a_server_that_was_still_loading_is_asked_again) {
+    for (const std::string enabled : {"0", "1"}) {
+        bool has_loaded = false;
+        const FakeNode node = scripted_node([&](const Request& request) -> Answer {
+            if (!says(request, "INFO", "persistence")) return agreeable_answer(request);
+            return bulk(std::exchange(has_loaded, true) ? "loading:0\r\naof_enabled:" + enabled + "\r\n"
+                                                        : "loading:1\r\naof_enabled:0\r\n");
+        });
+        const auto connect = [](Redlock& locks) {
+            EXPECT_TRUE(eventually(patience, [&] { return locks.check().value().nodes[0].has_answered; }));
+        };
+        EXPECT_EQ(risks_logged({node.uri()}, without_quarantine(), connect).size(), enabled == "0" ? 1U : 0U);
+    }
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <sstream>
 #include <string>
 #include <utility>
@@ -21,7 +22,8 @@ struct Restrictions {
     std::vector<std::string> not_in_scripts{};  // commands, in lower case
     std::vector<std::string> hidden_fields{};   // of INFO
     bool scripts_need_keys = false;
-    std::string before_scripts{};  // Lua that runs before the text of each EVAL
+    std::string before_scripts{};                            // Lua that runs before the text of each EVAL
+    std::function<std::string(const Request&)> error_for{};  // if it is empty, the server answers
 };
 
 // It confirms a subscription, but delivers no messages.
@@ -63,6 +65,9 @@ class ManagedService {
    private:
     Answer answer(Request request) {
         const std::string& name = request[0];
+        if (const std::string error = restrictions_.error_for ? restrictions_.error_for(request) : "";
+            !error.empty())
+            return "-" + error + "\r\n";
         if (std::ranges::count(restrictions_.unknown_commands, name) > 0)
             return name == "CLUSTER" ? "-ERR command is not allowed\r\n"
                                      : "-ERR unknown command '" + name + "'\r\n";

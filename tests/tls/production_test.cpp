@@ -7,6 +7,7 @@
 
 #include <exception>
 #include <map>
+#include <stdexcept>
 #include <string>
 
 #include "support/standard_error.hpp"
@@ -82,6 +83,33 @@ TEST_F(TlsProduction, names_a_bad_variable_and_never_a_secret) {
             EXPECT_THAT(error.what(), ::testing::Not(::testing::ContainsRegex("hunter2|Options::")));
         }
     }
+}
+
+TEST_F(TlsProduction, accepts_any_certificate_only_if_a_setting_says_so_and_check_warns) {
+    write("bad", CertificateAuthority{}.issue({.from = -48h, .until = -24h}));
+    const RedisServer server{{.tls = server_files("bad")}};
+    const std::string uri = "tls://localhost:" + std::to_string(server.tls_port());
+    const auto report_with = [](const Settings::Entries& entries) {
+        Settings settings = Settings::from(entries, openssl_tls);
+        settings.options.connect_timeout = 10s;
+        settings.options.observer = nullptr;
+        Redlock locks{settings};
+        const std::string report = to_string(locks.check().value());
+        const auto lock = locks.lock("name", {.wait = patience, .wait_unreachable = 500ms});
+        return (lock ? "locked " : "") + report;
+    };
+    using ::testing::AllOf;
+    using ::testing::HasSubstr;
+    const auto warns = AllOf(HasSubstr("locked "), HasSubstr("warning tls_unverified"),
+                             ::testing::Not(HasSubstr("certificate_expires")));
+    const auto fails = AllOf(HasSubstr("error tls_failed"), ::testing::Not(HasSubstr("locked ")));
+    EXPECT_THAT(report_with({{"nodes", uri}}), AllOf(fails, HasSubstr("tls_verify to no")));
+    EXPECT_THAT(report_with({{"nodes", uri}, {"tls_verify", "no"}}), warns);
+    const Variables variables{{{"REDLOCK_NODES", uri}, {"REDLOCK_TLS_VERIFY", "False"}}};
+    EXPECT_THAT(report_with({}), warns);
+    EXPECT_THAT(report_with({{"nodes", uri}}), fails) << "the variable is for another server";
+    EXPECT_THROW(report_with({{"nodes", uri}, {"tls_verify", "none"}}), std::invalid_argument);
+    EXPECT_THROW(report_with({{"nodes", "redis://localhost"}, {"tls_verify", "no"}}), std::invalid_argument);
 }
 
 }  // namespace

@@ -97,7 +97,6 @@ Section uris() {
              uri("localhost"),
              uri("10.0.0.1:6379"),
              uri("http://a"),
-             uri("tls://a"),
              uri("redis-sentinel://s1/orders"),
              uri("redis://:hun#ter2@a"),
              uri("rediss://a?db=1"),

@@ -120,6 +120,8 @@ TEST(Endpoint, a_scheme_may_be_in_any_case_and_name_valkey) {
 TEST(Endpoint, tcp_is_redis_as_kubernetes_and_redis_plus_plus_write_it) {
     EXPECT_EQ(Endpoint{"tcp://10.0.0.1:6380"}.display(), "redis://10.0.0.1:6380");
     EXPECT_EQ(Endpoint{"TCP://[::1]/2"}.display(), "redis://[::1]:6379/2");
+    for (const Endpoint node : {"tls://h:6380", "TLS://:secret@h:6380", "redis+tls://h:6380"})
+        EXPECT_TRUE(node.uses_tls() && node.display() == "rediss://h:6380") << node.display();
     EXPECT_TRUE(Endpoint{"tcp://h"}.same_server("redis://h"));
     EXPECT_EQ(Endpoint{"tcp://alice:secret@h"}.user(), "alice");
     for (const Endpoint node : {"tcp://secret@h", "tcp://:secret@h"}) {
@@ -147,8 +149,6 @@ TEST(Endpoint, every_malformed_uri_is_named_and_explained) {
         {"admin:123456", "as in redis://host:6379 or unix:///run/redis.sock ("},
         {"redis-sentinel://s1/orders", "begin with redis+sentinel://"},
         {"sentinel://s1/orders", "begin with redis+sentinel://"},
-        {"tls://h", "begin with rediss://"},
-        {"redis+tls://h", "begin with rediss://"},
         {"redis://:pa#ss@h", "write '#' as %23"},
         {"redis://:pa?ss@h", "'?' as %3F"},
         {"redis+sentinel://:pa#ss@s1/orders", "write '#' as %23"},
@@ -240,7 +240,7 @@ TEST(Endpoint, a_password_is_in_no_message_and_in_no_display) {
           "redis://:x/hunter2", "redis://[:hunter2]", "redis://[a:hunter2", "redis://[::1]hunter2",
           "redis://127.0.0.1:hunter2", "redis://localhost:6379:hunter2", "redis://localhost/hunter2",
           "unix://:hunter2/path", "unix://hunter2/path", "alice:hunter2", "hunter2", ":hunter2",
-          "tls://alice:hunter2@h", "tls://alice:hunter2", "sentinel://:hunter2@s1/orders",
+          "tls://alice:hunter2@h:x", "tls://alice:hunter2", "sentinel://:hunter2@s1/orders",
           "redis-sentinel://alice:hunter2@s1,s2/orders",
           "redis-sentinel://s1/orders?sentinel_password=hunter2", "redis+sentinel://:hunter2#@s1/orders",
           "redis+sentinel://:hunter2?@s1/orders", "redis://:hunter2#@h",
@@ -274,7 +274,7 @@ TEST(Endpoint, an_error_shows_the_host_if_it_cannot_be_a_secret) {
         {"redis://10.0.0.1:x", "'redis://10.0.0.1'"},
         {"redis://[2001:db8::1]:x", "'redis://[2001:db8::1]'"},
         {"REDIS://h/x", "'REDIS://h'"},
-        {"tls://h", "'tls://h'"},
+        {"tls://h:0", "'tls://h:0'"},
         {"valkeys+cluster://h", "'valkeys+cluster://h'"},
         {"valkey-hunter2://h", "'***://***'"},
         {"redis-sentinel://s1/orders", "'redis-sentinel://s1'"},

@@ -81,6 +81,20 @@ TEST_F(Findings, A_node_that_answers_late_is_slow) {
     EXPECT_TRUE(report().findings.empty());
 }
 
+TEST_F(Findings, A_late_node_with_an_append_only_file_may_wait_for_its_disk) {
+    options.restart_quarantine = 30s;
+    nodes[1].latency = 600ms;
+    EXPECT_THAT(only().remedy, HasSubstr("disk"));
+    nodes[1].persistence = "aof_enabled:0\r\n";
+    EXPECT_THAT(only().remedy, testing::Not(HasSubstr("disk")));
+}
+
+TEST_F(Findings, A_node_that_is_loading_is_not_said_to_lack_its_file) {
+    nodes[0].persistence = "loading:1\r\naof_enabled:0\r\n";
+    EXPECT_EQ(only().code, Code::writes_refused);
+    EXPECT_THAT(only().remedy, HasSubstr("wait until"));
+}
+
 TEST_F(Findings, A_clock_is_compared_with_most_others) {
     nodes[0].clock_offset = -2s;
     EXPECT_EQ(only().code, Code::clock_offset);

@@ -26,12 +26,12 @@ _redlock() {
         mapfile -t COMPREPLY < <(compgen -f -- "$current")
         return
         ;;
-    --nodes | --user | --sentinel-user | --node-timeout | --quarantine | --server-name | --ttl | -w | --wait | -E | --kill-after | --interval | --count | \
+    --nodes | --user | --sentinel-user | --node-timeout | --quarantine | --server-name | --tls-verify | --ttl | -w | --wait | -E | --kill-after | --interval | --count | \
         --connect-timeout | --fence-ttl | --fence-suffix | --queue-suffix | --meta-prefix | --shards | --accept | --hold | --max-time | --stop-time | --permits | --also | --timeout | --conflict-exit-code | -c | --command)
         return
         ;;
     esac
-    options='--nodes --nodes-file --user --password-file --node-timeout --quarantine --ca --cert --key --server-name --verbose --help'
+    options='--nodes --nodes-file --user --password-file --node-timeout --quarantine --ca --cert --key --server-name --tls-verify --verbose --help'
     options+=' --connect-timeout --fence-ttl --fence-suffix --queue-suffix --meta-prefix --sentinel-user --sentinel-password-file'
     case $subcommand in
     run)

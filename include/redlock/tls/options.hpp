@@ -20,10 +20,10 @@ enum class TlsVersion : std::uint8_t { tls_1_2, tls_1_3 };
 /// Configures TLS to nodes and sentinels. All files are PEM. If one changes, the next connection reloads
 /// them.
 ///
-/// A node's certificate is always verified: its chain to a trusted CA, its dates, and its name. The name must
-/// match a subjectAltName entry: a DNS name, or an IP address if the host is one. If the certificate lists no
-/// DNS name, its common name (CN) counts as one. For a certificate that you issued yourself, put your CA, or
-/// the certificate itself, in `ca_file`.
+/// Unless `verify` is off, a node's certificate is verified: its chain to a trusted CA, its dates, and its
+/// name. The name must match a subjectAltName entry: a DNS name, or an IP address if the host is one. If the
+/// certificate lists no DNS name, its common name (CN) counts as one. For a certificate that you issued
+/// yourself, put your CA, or the certificate itself, in `ca_file`.
 struct TlsOptions {
     /// A file with one or more trusted CA certificates.
     std::string ca_file{};
@@ -39,6 +39,10 @@ struct TlsOptions {
     std::string server_name{};
     /// The oldest version to accept. Versions before 1.2 are never used.
     TlsVersion min_version = TlsVersion::tls_1_2;
+    /// Off: accepts any certificate, for a service whose self-signed one you cannot get or that changes.
+    /// Anybody on the network can then pose as a node, read the password and grant a lock twice. check()
+    /// warns.
+    bool verify = true;
     /// Internal: see Options::wording.
     std::shared_ptr<const detail::Wording> wording{};
 };

@@ -85,6 +85,8 @@ class Tls {
     /// Returns why the current files cannot be loaded, for check(), in one line without secrets. Empty if
     /// they can.
     [[nodiscard]] virtual std::string reload_error() const { return {}; }
+    /// Returns false if it accepts any certificate, for check().
+    [[nodiscard]] virtual bool verifies() const noexcept { return true; }
 };
 
 }}  // namespace redlock

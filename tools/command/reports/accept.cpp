@@ -28,12 +28,15 @@ Acceptance acceptance_of(Finding::Code code) {
     using Code = Finding::Code;
     switch (code) {
         case Code::atomicity_unknown:
+        case Code::durability_unknown:
         case Code::eviction_unknown:
         case Code::replicated:
+        case Code::tls_unverified:
         case Code::undeclared_keys: return Acceptance::advised;
         case Code::certificate_expires:
         case Code::clock_jumped:
         case Code::clock_offset:
+        case Code::command_failed:
         case Code::failover:
         case Code::has_evicted:
         case Code::memory_nearly_full:
@@ -44,7 +47,6 @@ Acceptance acceptance_of(Finding::Code code) {
         case Code::slow:
         case Code::tls_files_unusable: return Acceptance::possible;
         case Code::address_unusable:
-        case Code::durability_unknown:
         case Code::lists_unknown:
         case Code::node_count:
         case Code::unknown_variable:

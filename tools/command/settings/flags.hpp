@@ -83,6 +83,7 @@ inline void add_sources(CLI::App& app, redlock::detail::settings::Sources& sourc
     add("cert", "FILE", "our certificate");
     add("key", "FILE", "its key");
     add("server_name", "NAME", "the name in the nodes' certificates");
+    add("tls_verify", "yes|no", "no accepts any certificate, so anybody can pose as a node (yes)");
     add("fence_ttl", "TIME", "how long the nodes keep an unused fencing counter (10m)")
         ->transform(time_in_seconds);
     add("fence_suffix", "WORD", "ends the key of a fencing counter (redlock-fence)");

@@ -107,7 +107,10 @@ inline constexpr std::string_view rewrite_remedy =
          {tls_fault::refuses_certificate,
           {names.cert, " and ", names.key,
            ": a valid certificate signed by a CA in the server's tls-ca-cert-file"}},
-         {tls_fault::unknown_ca, {names.ca, ": the file of the CA that signed the server's certificate"}},
+         {tls_fault::unknown_ca,
+          {names.ca,
+           ": the file of the CA that signed the server's certificate; if your service has none, set ",
+           names.no_verify, ", which lets anybody on the network pose as the server"}},
          {tls_fault::own_file, {"correct that setting, or the file"}},
          {tls_fault::worked_before,
           {"check whether the server is down or frozen, or has too many clients, which it cannot report "
@@ -216,6 +219,11 @@ inline constexpr std::string_view rewrite_remedy =
     if (names.fencing.empty()) return std::string{other};
     return joined({names.fencing, " = false, ", names.quarantine, " = 0, and no readers; or ", other});
 }
+[[nodiscard]] inline std::string database_remedy(const Wording& names) {
+    return joined({"the user's database in ", names.database,
+                   ", which must be that of all other clients; or list this database in the user's rule db= "
+                   "(ACL GETUSER shows it)"});
+}
 inline constexpr std::string_view slot_moving_remedy =
     "wait, and move slots in only one cluster at a time; if the move is stuck and all masters are up, "
     "redis-cli --cluster fix ends it";
@@ -228,12 +236,14 @@ inline constexpr std::string_view slot_moving_remedy =
     if (says("READONLY ") || says("MASTERDOWN ")) return replica_remedy(names);
     if (says("OOM ")) return full_memory_remedy(names);
     if (says(no_time_in_scripts)) return no_time_remedy(names);
+    if (is_forbidden_database(error)) return database_remedy(names);
     if (says("NOPERM ") || says("ACL failure in script") || says("The user executing the script"))
         return joined({"give the user the rights to the commands and to the lock's keys; ", names.check,
                        ", lists what is missing"});
     return remedy_for(
         error,
         {{"LOADING ", {loading_remedy}},
+         {"scripting engine", {"load its Lua module, or use another server"}},
          {"MISCONF ", {"free space on its disk, or correct the permissions of its directory"}},
          {"NOREPLICAS ", {few_replicas_remedy}},
          {"BUSY ", {busy_remedy}},
@@ -253,9 +263,10 @@ inline constexpr std::string_view slot_moving_remedy =
             return is_cluster ? "give each URI the hosts of a different cluster"
                               : "point each URI at a different server";
         case Cause::no_scripts:
+            if (is_missing_right(fault.text)) return "ACL SETUSER <user> +eval +evalsha";
             return fault.text.contains("unknown command")
                        ? "do not rename or disable EVAL and EVALSHA; is it a Redis server?"
-                       : "ACL SETUSER <user> +eval +evalsha";
+                       : request_remedy(fault.text, {}, names);
         case Cause::tls:
         case Cause::tls_name: return tls_remedy(fault.text, names);
         case Cause::credentials:
@@ -281,6 +292,7 @@ inline constexpr std::string_view slot_moving_remedy =
     const auto is_in = [&](const char* state) { return has_code(fault.text, state); };
     if (std::ranges::any_of(states, is_in) || is_cluster_error(fault.text))
         return request_remedy(fault.text, endpoint, names);
+    if (is_forbidden_database(fault.text)) return database_remedy(names);
     if (std::string remedy = remedy_of_cause(fault, is_cluster, names); !remedy.empty()) return remedy;
     if (fault.vote == Vote::refused) {
         if (is_cluster) return cluster_remedy(fault.text, is_from_seeds, names);

@@ -49,18 +49,38 @@ struct Product {
     return !policy.empty() && policy != "noeviction" && info_field(memory, "maxmemory") != "0";
 }
 
+/// Reads INFO persistence. While a server loads its append-only file, it says that it has none.
+[[nodiscard]] inline bool is_loading(std::string_view persistence) noexcept {
+    return info_field(persistence, "loading") == "1";
+}
+inline constexpr std::string_view loading_error = "LOADING it is loading its data";
+
+/// Reads INFO persistence. A backup of Redis 8.10 shows as an append-only file, but without its size.
+[[nodiscard]] inline bool shows_append_only_file(std::string_view persistence) noexcept {
+    return info_field(persistence, "aof_enabled") == "1" &&
+           (info_field(persistence, "backup_in_progress") != "1" ||
+            !info_field(persistence, "aof_current_size").empty());
+}
+
+/// Reads INFO persistence. Other products never have that field.
+[[nodiscard]] inline bool hides_append_only_file(const Product& product,
+                                                 std::string_view persistence) noexcept {
+    return (product.kind == Product::Kind::redis || product.kind == Product::Kind::valkey) &&
+           info_field(persistence, "aof_enabled").empty();
+}
+
 /// Reads INFO persistence. Dragonfly has only snapshots. Garnet leaves the section empty if it has no AOF.
 [[nodiscard]] inline bool lacks_append_only_file(const Product& product,
                                                  std::string_view persistence) noexcept {
     if (product.kind == Product::Kind::garnet) return persistence.empty();
-    const std::string_view enabled = info_field(persistence, "aof_enabled");
-    return enabled.empty() ? product.kind == Product::Kind::dragonfly : enabled == "0";
+    if (info_field(persistence, "aof_enabled").empty()) return product.kind == Product::Kind::dragonfly;
+    return !shows_append_only_file(persistence);
 }
 
 /// Reads INFO persistence. Returns the line that shows a pending or failed rewrite of the append-only file,
 /// or nothing. The first rewrite creates the file, and a restart before its end loses the data.
 [[nodiscard]] inline std::string_view unfinished_rewrite(std::string_view persistence) noexcept {
-    if (info_field(persistence, "aof_enabled") != "1") return {};
+    if (!shows_append_only_file(persistence)) return {};
     if (info_field(persistence, "aof_last_bgrewrite_status") == "err") return "aof_last_bgrewrite_status:err";
     if (info_field(persistence, "aof_rewrite_scheduled") == "1") return "aof_rewrite_scheduled:1";
     return info_field(persistence, "aof_rewrite_in_progress") == "1" ? "aof_rewrite_in_progress:1" : "";

@@ -29,10 +29,8 @@ class Names : public Wording {
                                           {"owner", &owner}}) {
             *place = keep(sources.called(name));
         }
-        const Setting setting = sources.raw("quarantine");
-        no_quarantine = keep(setting.source + (setting.is_flag()    ? " 0"
-                                               : setting.is_entry() ? " to 0"
-                                                                    : "=0"));
+        no_quarantine = keep(assignment(sources.raw("quarantine"), "0"));
+        no_verify = keep(assignment(sources.raw("tls_verify"), "no"));
         if (!sources.has("host")) return;
         const bool is_whole = !sources.has("port") && sources["host"].text.find_first_of("/:") != npos;
         address = is_whole ? "the setting host" : "the settings host and port";
@@ -47,6 +45,10 @@ class Names : public Wording {
     [[nodiscard]] std::string_view keep(std::string text) { return texts_.emplace_front(std::move(text)); }
 
    private:
+    [[nodiscard]] static std::string assignment(const Setting& setting, std::string_view value) {
+        return joined({setting.source, setting.is_flag() ? " " : setting.is_entry() ? " to " : "=", value});
+    }
+
     std::forward_list<std::string> texts_;
 };
 

@@ -147,6 +147,10 @@ class OpensslContextLoader {
         SSL_CTX_set_options(context_.get(), SSL_OP_NO_RENEGOTIATION);
         SSL_CTX_set_mode(context_.get(), SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
         SSL_CTX_set_verify(context_.get(), SSL_VERIFY_PEER, nullptr);
+        // SSL_VERIFY_NONE would leave a verdict and a chain, and the session would report them.
+        if (!options_.verify)
+            SSL_CTX_set_cert_verify_callback(
+                context_.get(), [](X509_STORE_CTX*, void*) { return 1; }, nullptr);
         // Copies all received bytes at once, instead of once per header and once per record.
         SSL_CTX_set_read_ahead(context_.get(), 1);
         // Trusts anything in ca_file, even an intermediate CA or a node's own certificate.

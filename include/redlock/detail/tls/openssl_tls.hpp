@@ -73,6 +73,8 @@ class OpensslTls final : public Tls {
         return error;
     }
 
+    [[nodiscard]] bool verifies() const noexcept override { return options_.verify; }
+
    private:
     /// The state of one process. Another thread may hold one of its locks during a fork, and the child would
     /// never see that lock released, so the child neither uses nor frees the parent's state.
