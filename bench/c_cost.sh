@@ -36,7 +36,7 @@ compile_time() {
         awk '{ print $1 + $2 }'
 }
 
-# instructions <program> <nodes> <wait> <renew> <unlock>: prints those of one lock.
+# instructions <program> <nodes> <wait> <renew> <unlock> <also>: prints those of one lock.
 instructions() {
     valgrind --tool=callgrind --instr-atstart=no --callgrind-out-file=/dev/null "$out/$1" "${@:2}" "$cycles" \
         2>"$directory/callgrind.log" || fail "$1 has failed"
@@ -65,18 +65,22 @@ start_servers a b c
 echo 'instructions of a lock, C ÷ C++'
 for servers in a 'a b c'; do
     read -r -a names <<<"$servers"
-    while read -r wait renew unlock title; do
+    while read -r wait renew unlock also title; do
         for _ in 1 2 3; do
-            for program in in_c in_cxx; do instructions $program "$(uris_of "${names[@]}")" "$wait" "$renew" "$unlock"; done
+            for program in in_c in_cxx; do instructions $program "$(uris_of "${names[@]}")" "$wait" "$renew" "$unlock" "$also"; done
         done | paste - - >"$directory/pairs"
         row "  ${#names[@]} node(s), $title" 1.05 %6.0f
     done <<'ROWS'
-0 0 0 try once, free
-0 0 1 try once, unlock
-5000 0 0 wait, free
-5000 0 1 wait, unlock
-5000 1 0 wait, renew, free
-5000 1 1 wait, renew, unlock
+0 0 0 - try once, free
+0 0 1 - try once, unlock
+5000 0 0 - wait, free
+5000 0 1 - wait, unlock
+5000 1 0 - wait, renew, free
+5000 1 1 - wait, renew, unlock
+5000 1 0 o wait, renew, limits, free
+0 0 0 i try once, inspect, free
+0 0 0 l try once, on_lost, free
+0 0 0 h try once, hand over, free
 ROWS
 done
 exit "$status"

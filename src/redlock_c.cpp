@@ -7,37 +7,34 @@
 #include <pthread.h>
 #include <syslog.h>
 
-#ifdef __APPLE__
-#include <mach/mach.h>
-#else
-#include <semaphore.h>
-#endif
-
 #include <algorithm>
 #include <atomic>
-#include <cerrno>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <exception>
 #include <memory>
 #include <mutex>
 #include <new>
 #include <optional>
+#include <span>
 #include <stdexcept>
+#include <stop_token>
 #include <string>
 #include <string_view>
-#include <thread>
 #include <utility>
 #include <vector>
 
 #include "redlock/c.h"
 #include "redlock/detail/api/production.hpp"
 #include "redlock/detail/api/standard_error.hpp"
+#include "redlock/detail/api/undecided.hpp"
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/sanitizer_warning.hpp"
+#include "redlock/detail/base/shutdown.hpp"
 #include "redlock/detail/base/system_errors.hpp"
-#include "redlock/detail/base/threads.hpp"
 #include "redlock/detail/base/wording.hpp"
 #include "redlock/detail/settings/entries.hpp"
 #include "redlock/production.hpp"
@@ -64,20 +61,24 @@ static constexpr Wording c_wording{.tls = "the setting ca if its CA is private",
                                    .quorum_timeout = "",
                                    .connect_timeout = "",
                                    .backlog = "",
-                                   .wait = "the wait",
-                                   .wait_unreachable = "the wait",
+                                   .wait = "the wait, and wait_unreachable_ms if it is set",
+                                   .wait_unreachable = "the wait or wait_unreachable_ms",
                                    .endless = "REDLOCK_FOREVER",
                                    .check = "redlock check NAME, with the name of a lock"};
 
-static int report(redlock_error* error, int code, std::string_view message) noexcept {
-    if (error == nullptr) return code;
+static void copy_text(std::string_view text, std::span<char> buffer) noexcept {
     constexpr std::string_view more = "...";
-    constexpr std::size_t room = sizeof error->message - 1;
-    const bool fits = message.size() <= room;
-    char* end = error->message;
-    end += (fits ? message : cut_to(message, room - more.size())).copy(end, room);
+    const std::size_t room = buffer.size() - 1;
+    const bool fits = text.size() <= room;
+    char* end = buffer.data();
+    end += (fits ? text : cut_to(text, room - more.size())).copy(end, room);
     if (!fits) end += more.copy(end, more.size());
     *end = '\0';
+}
+
+static int report(redlock_error* error, int code, std::string_view message) noexcept {
+    if (error == nullptr) return code;
+    copy_text(message, error->message);
     error->code = code;
     return code;
 }
@@ -198,98 +199,64 @@ class UserLog {
     bool is_closed_ = false;
 };
 
-// ---- shutting down ---------------------------------------------------------------------------------------
+// ---- options and results ---------------------------------------------------------------------------------
 
-/// A signal handler may call post(). Unlike a pipe, a forked child does not share it with its parent.
-class Semaphore {
+/// A caller's struct has at least the size of its first release. A far larger one is not a later release's.
+template <class Struct>
+[[nodiscard]] static bool is_size_of(std::size_t size) noexcept {
+    return size >= sizeof(Struct) && size <= 4096;
+}
+
+static constexpr redlock_options default_options = REDLOCK_OPTIONS_INIT;
+
+/// Throws std::invalid_argument for what only C can get wrong.
+static void check(const redlock_options& options) {
+    if (!is_size_of<redlock_options>(options.size))
+        throw std::invalid_argument{"the options have a wrong size: start from REDLOCK_OPTIONS_INIT"};
+    const std::span bytes{reinterpret_cast<const unsigned char*>(&options), options.size};
+    if (std::ranges::any_of(bytes.subspan(sizeof options), [](unsigned char byte) { return byte != 0; }))
+        throw std::invalid_argument{"the options set a field that this version does not know"};
+    constexpr std::uint32_t known = REDLOCK_RENEW | REDLOCK_IGNORE_CANCEL | REDLOCK_KEEP_DEADLINE;
+    if (const std::uint32_t unknown = options.flags & ~known; unknown != 0)
+        throw std::invalid_argument{joined({"this version does not know the flags ", unknown})};
+    if (options.renew_limit_ms != REDLOCK_FOREVER && (options.flags & REDLOCK_RENEW) == 0)
+        throw std::invalid_argument{"renew_limit_ms needs the flag REDLOCK_RENEW"};
+}
+
+[[nodiscard]] static LockOptions lock_options_of(const redlock_options& options) {
+    check(options);
+    return {.ttl = milliseconds{options.ttl_ms},
+            .wait = milliseconds{options.wait_ms},
+            .renew = (options.flags & REDLOCK_RENEW) != 0,
+            .renew_limit = milliseconds{options.renew_limit_ms},
+            .wait_unreachable = milliseconds{options.wait_unreachable_ms},
+            .at_least = milliseconds{options.at_least_ms},
+            .inner = {.keeps_deadline = (options.flags & REDLOCK_KEEP_DEADLINE) != 0}};
+}
+
+/// The function of redlock_on_lost().
+class LostCall {
    public:
-    Semaphore(const Semaphore&) = delete;
-    Semaphore& operator=(const Semaphore&) = delete;
-#ifdef __APPLE__  // it has no sem_init()
-    Semaphore() {
-        if (::semaphore_create(mach_task_self(), &own_, SYNC_POLICY_FIFO, 0) != KERN_SUCCESS)
-            throw std::bad_alloc{};
-    }
-    ~Semaphore() { ::semaphore_destroy(mach_task_self(), own_); }
-    void post() noexcept { ::semaphore_signal(own_); }
-    [[nodiscard]] bool wait() noexcept { return ::semaphore_wait(own_) == KERN_SUCCESS; }
-
-   private:
-    semaphore_t own_{};
-#else
-    Semaphore() {
-        if (::sem_init(&own_, 0, 0) != 0) throw_system_error(errno, "cannot create a semaphore");
-    }
-    ~Semaphore() { ::sem_destroy(&own_); }
-    void post() noexcept { ::sem_post(&own_); }
-    [[nodiscard]] bool wait() noexcept { return ::sem_wait(&own_) == 0; }
-
-   private:
-    sem_t own_{};
-#endif
-};
-
-/// A stop that a signal handler may request. request_stop() is not safe there, so a thread calls it. That
-/// thread starts with the first call that may wait.
-class Shutdown {
-   public:
-    Shutdown() = default;
-    Shutdown(const Shutdown&) = delete;
-    Shutdown& operator=(const Shutdown&) = delete;
-    ~Shutdown() {
-        if (fork_mark_.is_forked()) {
-            [[maybe_unused]] const Relay* const of_parent = relay_.release();
-            return;
-        }
-        request();
-        // The request that has led to this may still be under way, in a handler that nobody can join.
-        while (request_ != Request::made) std::this_thread::yield();
-        if (is_relayed_) relay_->thread.join();
-    }
-
-    void request() noexcept {
-        Request none = Request::none;
-        if (fork_mark_.is_forked() || !request_.compare_exchange_strong(none, Request::under_way)) return;
-        const int saved = errno;
-        relay_->requested.post();
-        errno = saved;
-        request_ = Request::made;
-    }
-
-    [[nodiscard]] bool is_requested() const noexcept { return request_ != Request::none; }
-
-    /// Throws std::system_error if the thread cannot be started.
-    [[nodiscard]] std::stop_token token() {
-        if (!is_relayed_ && !fork_mark_.is_forked()) start_relay();
-        return stop_.get_token();
+    /// Returns false if there is one already.
+    [[nodiscard]] bool set(const std::stop_token& lost, redlock_lost_fn function, void* context) {
+        // The function may free its lock, and so this object, before emplace() returns.
+        const auto callback = std::make_shared<Callback>();
+        if (is_set_.exchange(true)) return false;
+        callback_ = callback;
+        callback->emplace(lost, Bound{function, context});
+        return true;
     }
 
    private:
-    enum class Request : std::uint8_t { none, under_way, made };
-
-    /// A forked child must destroy none of these.
-    struct Relay {
-        Semaphore requested;
-        std::mutex starting;
-        std::thread thread;
+    struct Bound {
+        redlock_lost_fn function;
+        void* context;
+        void operator()() const { function(context); }
     };
+    using Callback = std::optional<std::stop_callback<Bound>>;
 
-    void start_relay() {
-        const std::lock_guard lock{relay_->starting};
-        if (is_relayed_) return;
-        relay_->thread = start_thread([this] {
-            while (!relay_->requested.wait()) {  // a debugger may interrupt it
-            }
-            stop_.request_stop();
-        });
-        is_relayed_ = true;
-    }
-
-    const ForkMark fork_mark_{};
-    std::unique_ptr<Relay> relay_ = std::make_unique<Relay>();
-    std::atomic<bool> is_relayed_{false};
-    std::atomic<Request> request_{Request::none};
-    std::stop_source stop_;
+    std::atomic<bool> is_set_{false};
+    std::shared_ptr<Callback> callback_;
 };
 
 }}}  // namespace redlock::detail::c
@@ -303,13 +270,53 @@ struct redlock_client {
         : log{std::move(its_log)}, locks{std::in_place, settings} {}
 
     const std::shared_ptr<c::UserLog> log;
-    c::Shutdown shutdown;
+    redlock::detail::Shutdown shutdown;
     std::optional<redlock::Redlock> locks;
 };
 
 struct redlock_lock {
     redlock::Lock held;
+    std::string handoff;
+    redlock::detail::PerProcess<c::LostCall> on_lost;  ///< ends before `held`
+    redlock::detail::ForkMark fork_mark;
 };
+
+namespace {
+
+/// Makes a handle of the lock that `call(locks, how)` returns. `text` is the call's parameter `called`.
+template <class Call>
+int take(redlock_client* client, const char* text, std::string_view called, const redlock_options* given,
+         redlock_lock** lock, redlock_error* error, const Call& call) {
+    return c::guarded(error, [&]() -> redlock::Result<void> {
+        if (lock == nullptr) return c::is_null("the pointer for the lock");
+        *lock = nullptr;
+        if (client == nullptr) return c::is_null("the client");
+        if (text == nullptr) return c::is_null(called);
+        const redlock_options& options = given != nullptr ? *given : c::default_options;
+        redlock::LockOptions how = c::lock_options_of(options);
+        if ((options.flags & REDLOCK_IGNORE_CANCEL) == 0) {
+            if (client->shutdown.is_requested())
+                return redlock::Failure{redlock::errc::cancelled, "the client is shutting down"};
+            how.stop = client->shutdown.token();
+        }
+        auto handle = std::make_unique<redlock_lock>();  // first, so that no lock is taken in vain
+        auto result = call(*client->locks, how);
+        if (!result) return std::move(result).error();
+        handle->held = *std::move(result);
+        *lock = handle.release();
+        return {};
+    });
+}
+
+/// For the calls of Lock that report no error.
+[[nodiscard]] redlock::Result<void> check_handle(const redlock_lock* lock) {
+    if (lock == nullptr) return c::is_null("the lock");
+    if (!lock->fork_mark.is_forked()) return {};
+    return redlock::Failure{redlock::errc::invalid_argument,
+                            "the lock belongs to the parent of this process"};
+}
+
+}  // namespace
 
 REDLOCK_C_API int redlock_version(void) { return REDLOCK_C_VERSION; }
 
@@ -344,32 +351,44 @@ REDLOCK_C_API void redlock_close(redlock_client* client) {
 
 REDLOCK_C_API int redlock_acquire(redlock_client* client, const char* name, int64_t ttl_ms, int64_t wait_ms,
                                   uint32_t flags, redlock_lock** lock, redlock_error* error) {
-    using redlock::errc;
+    redlock_options options = c::default_options;
+    options.flags = flags;
+    options.ttl_ms = ttl_ms;
+    options.wait_ms = wait_ms;
+    return redlock_acquire_with(client, name, &options, lock, error);
+}
+
+REDLOCK_C_API int redlock_acquire_with(redlock_client* client, const char* name,
+                                       const redlock_options* options, redlock_lock** lock,
+                                       redlock_error* error) {
+    return take(client, name, "the name", options, lock, error,
+                [name](redlock::Redlock& locks, const auto& how) { return locks.lock(name, how); });
+}
+
+REDLOCK_C_API int redlock_adopt(redlock_client* client, const char* text, const redlock_options* options,
+                                redlock_lock** lock, redlock_error* error) {
+    return take(client, text, "the text", options, lock, error,
+                [text](redlock::Redlock& locks, const auto& how) {
+                    return locks.adopt(redlock::Handoff::parse(text), how);
+                });
+}
+
+REDLOCK_C_API int redlock_inspect(redlock_client* client, const char* name, redlock_holder* holder,
+                                  size_t size, redlock_error* error) {
+    using State = redlock::Inspection::State;
     return c::guarded(error, [&]() -> redlock::Result<void> {
-        if (lock == nullptr) return c::is_null("the pointer for the lock");
-        *lock = nullptr;
+        if (holder == nullptr) return c::is_null("the pointer for the holder");
+        if (!c::is_size_of<redlock_holder>(size))
+            throw std::invalid_argument{"the size of the holder is wrong: pass sizeof(redlock_holder)"};
+        std::memset(holder, 0, size);
         if (client == nullptr) return c::is_null("the client");
         if (name == nullptr) return c::is_null("the name");
-        if (const uint32_t unknown = flags & ~(REDLOCK_RENEW | REDLOCK_IGNORE_CANCEL | REDLOCK_KEEP_DEADLINE);
-            unknown != 0) {
-            return redlock::Failure{
-                errc::invalid_argument,
-                redlock::detail::joined({"this version does not know the flags ", unknown})};
-        }
-        redlock::LockOptions how{.ttl = c::milliseconds{ttl_ms},
-                                 .wait = c::milliseconds{wait_ms},
-                                 .renew = (flags & REDLOCK_RENEW) != 0};
-        how.inner.keeps_deadline = (flags & REDLOCK_KEEP_DEADLINE) != 0;
-        if ((flags & REDLOCK_IGNORE_CANCEL) == 0) {
-            if (client->shutdown.is_requested())
-                return redlock::Failure{errc::cancelled, "the client is shutting down"};
-            how.stop = client->shutdown.token();
-        }
-        auto handle = std::make_unique<redlock_lock>();  // first, so that no lock is taken in vain
-        auto result = client->locks->lock(name, how);
-        if (!result) return std::move(result).error();
-        handle->held = *std::move(result);
-        *lock = handle.release();
+        auto seen = client->locks->inspect(name);
+        if (!seen) return std::move(seen).error();
+        if (seen->state == State::undecided) return redlock::detail::undecided(name, *std::move(seen));
+        holder->remaining_ms = seen->remaining.count();
+        holder->is_held = seen->state == State::held ? 1 : 0;
+        c::copy_text(seen->owner, holder->owner);
         return {};
     });
 }
@@ -386,6 +405,32 @@ REDLOCK_C_API int redlock_extend(redlock_lock* lock, int64_t ttl_ms, redlock_err
     return c::guarded(error, [&]() -> redlock::Result<void> {
         if (lock == nullptr) return c::is_null("the lock");
         return lock->held.extend(c::milliseconds{ttl_ms});
+    });
+}
+
+REDLOCK_C_API int redlock_on_lost(redlock_lock* lock, redlock_lost_fn function, void* context,
+                                  redlock_error* error) {
+    return c::guarded(error, [&]() -> redlock::Result<void> {
+        if (auto checked = check_handle(lock); !checked) return checked;
+        if (function == nullptr) return c::is_null("the function");
+        if (lock->on_lost.get().set(lock->held.lost(), function, context)) return {};
+        return redlock::Failure{redlock::errc::invalid_argument, "the lock has a function already"};
+    });
+}
+
+REDLOCK_C_API int redlock_detach(redlock_lock* lock, const char** text, redlock_error* error) {
+    return c::guarded(error, [&]() -> redlock::Result<void> {
+        if (text != nullptr) *text = nullptr;
+        if (auto checked = check_handle(lock); !checked) return checked;
+        const redlock::Handoff handoff = lock->held.detach();
+        if (!handoff) {
+            return redlock::Failure{redlock::errc::lost,
+                                    redlock::detail::in_quotes(lock->held.resource()) +
+                                        " has expired, or was lost, released or detached"};
+        }
+        lock->handoff = handoff.str();  // only one call gets here
+        if (text != nullptr) *text = lock->handoff.c_str();
+        return {};
     });
 }
 

@@ -15,7 +15,7 @@
  *     }
  *     redlock_close(client);
  *
- * Releases: later ones only add functions, settings, flags and codes. You need not recompile.
+ * Releases: later ones only add functions, settings, options, flags and codes. You need not recompile.
  * Strings:  they end with NUL, and are copied. You free nothing but the two kinds of handle.
  * NULL:     every function accepts a NULL handle. One that returns a code says that it is invalid.
  * Threads:  any threads may use a handle at the same time, until one closes or frees it. No call is a
@@ -29,6 +29,7 @@
 #ifndef REDLOCK_C_H
 #define REDLOCK_C_H
 
+#include <stddef.h>
 #include <stdint.h>
 
 #ifdef __cplusplus
@@ -68,7 +69,7 @@ typedef struct redlock_lock redlock_lock;     /**< one grant of a lock */
 
 /** Receives warnings and errors, such as a failed server or a lost lock. `priority` is that of syslog(3), and
  * `line` has no newline. It runs on a thread of the library, or inside redlock_open(). Calls for one client
- * never overlap. It must not call redlock_acquire(), and must return normally. */
+ * never overlap. It must not acquire or adopt a lock, and must return normally. */
 typedef void (*redlock_log_fn)(void* context, int priority, const char* line);
 
 /** Creates a client. Use one for the whole process. It connects on first use, and reconnects by itself.
@@ -81,6 +82,7 @@ typedef void (*redlock_log_fn)(void* context, int priority, const char* line);
  *   quarantine      a time with its unit: no new locks for that long after a server may have forgotten
  *                   some. The default is "30s", and "0" suits a server for tests
  *   tls             "yes" encrypts the connection to `host`, if the library was built with TLS
+ *   tls_verify      "no" accepts any certificate, so anybody on the network can pose as the server
  *   owner           the holder's name, which other clients see; by default host:pid
  *
  * docs/guide/production.md lists the others, and the variables that apply if a setting is missing. If
@@ -91,9 +93,9 @@ typedef void (*redlock_log_fn)(void* context, int priority, const char* line);
 int redlock_open(const char* const* settings, redlock_log_fn log, void* log_context, redlock_client** client,
                  redlock_error* error);
 
-/** Makes redlock_acquire() fail with REDLOCK_CANCELLED, in calls that are waiting and in all later ones. Held
- * locks are still renewed, and you can extend and release them. Never blocks, and is safe in a signal
- * handler. */
+/** Makes the calls that acquire or adopt a lock fail with REDLOCK_CANCELLED: those that are waiting, and all
+ * later ones. Held locks are still renewed, and you can extend and release them. Never blocks, and is safe in
+ * a signal handler. */
 void redlock_shutdown(redlock_client* client);
 
 /** Frees the client. If other threads use it, call redlock_shutdown(), join them, and then close it. Keep
@@ -128,6 +130,36 @@ void redlock_close(redlock_client* client);
 int redlock_acquire(redlock_client* client, const char* name, int64_t ttl_ms, int64_t wait_ms, uint32_t flags,
                     redlock_lock** lock, redlock_error* error);
 
+/** All that a call for a lock can set; since 1.1. Start from the defaults, and then assign the fields:
+ *
+ *     redlock_options how = REDLOCK_OPTIONS_INIT;
+ *     how.wait_ms = 2000;
+ *
+ * Later releases append fields whose default is 0. An earlier library refuses the call if you set one. */
+typedef struct redlock_options {
+    uint32_t size;   /**< REDLOCK_OPTIONS_INIT sets it */
+    uint32_t flags;  /**< those of redlock_acquire(); none by default */
+    int64_t ttl_ms;  /**< as in redlock_acquire(); 10 s by default */
+    int64_t wait_ms; /**< likewise; 0 by default */
+    /** Ends the wait with REDLOCK_UNREACHABLE once the servers have been down, silent or in quarantine for
+     * this long. The call still waits for a holder, and never beyond `wait_ms`. With 0, it ends at the first
+     * refusal, or after about 50 ms of silence. The default is REDLOCK_FOREVER. */
+    int64_t wait_unreachable_ms;
+    /** With REDLOCK_RENEW: the lock expires this long after it was acquired or adopted, even if your thread
+     * hangs. It is at least `ttl_ms`. The default is REDLOCK_FOREVER. */
+    int64_t renew_limit_ms;
+    /** If you release the lock earlier than this after it was acquired, its key stays until then. With
+     * `ttl_ms`, the most, it is left to expire. The default is 0. */
+    int64_t at_least_ms;
+} redlock_options;
+
+/** The defaults, as an initializer. */
+#define REDLOCK_OPTIONS_INIT {sizeof(redlock_options), 0, 10000, 0, REDLOCK_FOREVER, REDLOCK_FOREVER, 0}
+
+/** Like redlock_acquire(), with all options; since 1.1. If `options` is NULL, the defaults apply. */
+int redlock_acquire_with(redlock_client* client, const char* name, const redlock_options* options,
+                         redlock_lock** lock, redlock_error* error);
+
 /** Returns how long you may still rely on the lock: 0 if it is lost, released or NULL. It asks no server and
  * never blocks, so test it before each piece of work. */
 int64_t redlock_remaining_ms(const redlock_lock* lock);
@@ -137,16 +169,65 @@ int64_t redlock_remaining_ms(const redlock_lock* lock);
 uint64_t redlock_fencing_token(const redlock_lock* lock);
 
 /** Makes the lock last `ttl_ms` from now. Blocks as one try does. After REDLOCK_LOST, stop your work. After
- * REDLOCK_UNKNOWN or REDLOCK_SYSTEM, go by redlock_remaining_ms(). */
+ * REDLOCK_UNKNOWN or REDLOCK_SYSTEM, go by redlock_remaining_ms().
+ *
+ * It succeeds only if the servers still have your key, so call it in place of "GET and compare". */
 int redlock_extend(redlock_lock* lock, int64_t ttl_ms, redlock_error* error);
+
+/** Learns that a lock is lost. It may block and may call anything, even redlock_lock_free(), but must return
+ * normally. Calls for different locks may overlap. */
+typedef void (*redlock_lost_fn)(void* context);
+
+/** Has `function` called once if the lock expires, or if a renewal or an extension finds it gone; since 1.1.
+ * A release does not call it. It runs on a thread of the library, or inside this call if the lock is lost
+ * already. A lock takes one function.
+ *
+ * After a pause of the process it comes late, so test redlock_remaining_ms() too. */
+int redlock_on_lost(redlock_lock* lock, redlock_lost_fn function, void* context, redlock_error* error);
 
 /** Releases the lock, and waits for the answer as one try does. Use it if you want to learn of REDLOCK_LOST.
  * Whatever it returns, you do not hold the lock afterwards, and must still free the handle. */
 int redlock_unlock(redlock_lock* lock, redlock_error* error);
 
 /** Frees the handle. If the lock is still held, sends the release without waiting for the answer. The last
- * lock of a closed client waits as redlock_close() does. */
+ * lock of a closed client waits as redlock_close() does.
+ *
+ * It waits for a function of redlock_on_lost() that runs on another thread, so hold no mutex that the
+ * function needs. The function is not called afterwards. */
 void redlock_lock_free(redlock_lock* lock);
+
+/** Gives the lock up without releasing it; since 1.1. Renewals end, and the key stays until it expires or
+ * somebody adopts it. Fails with REDLOCK_LOST if you do not hold the lock. You must still free the handle.
+ *
+ * Sets *text to what redlock_adopt() needs, or to NULL after a failure; `text` may be NULL. The text is
+ * printable if the name is, and is valid until you free the handle. Protect it like a password. */
+int redlock_detach(redlock_lock* lock, const char** text, redlock_error* error);
+
+/** Takes over a lock from redlock_detach(), in any process, and makes it last `ttl_ms` from now; since 1.1.
+ * A line end after `text` does no harm. The options are those of redlock_acquire_with(), except that it tries
+ * once, whatever `wait_ms` says. Fails with REDLOCK_LOST if the lock has expired or was released, and with
+ * REDLOCK_UNKNOWN if the servers do not answer. After a failure, *lock is NULL.
+ *
+ * Adopt a text once: two adopters would both hold the lock. To pass it on, detach it again. The fencing token
+ * may change, so read it from the new handle. */
+int redlock_adopt(redlock_client* client, const char* text, const redlock_options* options,
+                  redlock_lock** lock, redlock_error* error);
+
+/** Who held a lock when the servers were asked; since 1.1. Later releases may append fields. */
+typedef struct redlock_holder {
+    int64_t remaining_ms; /**< until the key expires; 0 if it is free, and REDLOCK_FOREVER if it has no ttl */
+    int is_held;          /**< 0 or 1 */
+    /** The setting `owner` of the client that acquired it; ends with NUL. It is empty if the lock is free,
+     * but also if readers or other code hold it. Another client's owner is shortened if it has over 87 bytes.
+     */
+    char owner[1028];
+} redlock_holder;
+
+/** Asks the servers who holds the lock `name`, and changes nothing; since 1.1. Pass `sizeof *holder` as
+ * `size`. Blocks as one try does. Fails with REDLOCK_UNREACHABLE if the servers cannot tell: they are down,
+ * they disagree, or they have no key but are in quarantine. After such a failure, *holder is all zeros. */
+int redlock_inspect(redlock_client* client, const char* name, redlock_holder* holder, size_t size,
+                    redlock_error* error);
 
 #ifdef __cplusplus
 }

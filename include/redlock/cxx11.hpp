@@ -13,6 +13,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <functional>
 #include <initializer_list>
 #include <iterator>
 #include <memory>
@@ -26,8 +27,8 @@
 
 #include "redlock/c.h"
 
-// Raise v1 if a class changes its layout. The namespace of version.hpp needs C++23.
-namespace redlock { namespace cxx11 { inline namespace v1 {
+// Raise v2 if a class changes its layout. The namespace of version.hpp needs C++23.
+namespace redlock { namespace cxx11 { inline namespace v2 {
 
 /// As a wait: until the lock is acquired, or until Client::shutdown().
 constexpr std::chrono::milliseconds endless{REDLOCK_FOREVER};
@@ -68,6 +69,25 @@ class Result {
     std::unique_ptr<char[]> message_;
 };
 
+/// The options of one call, with the meanings and the defaults of redlock_options.
+struct LockOptions {
+    std::chrono::milliseconds ttl{10000};                  ///< how long the lock lasts unless it is renewed
+    std::chrono::milliseconds wait{0};                     ///< how long to keep trying
+    std::uint32_t flags = 0;                               ///< those of c.h, such as REDLOCK_RENEW
+    std::chrono::milliseconds wait_unreachable = endless;  ///< how long to wait in an outage or a quarantine
+    std::chrono::milliseconds renew_limit = endless;       ///< when a renewed lock expires
+    std::chrono::milliseconds at_least{0};                 ///< how long the key stays, even after a release
+};
+
+/// Who held a lock when the servers were asked, as in redlock_holder. It is true if they could tell.
+struct Holder : Result {
+    using Result::Result;
+
+    bool is_held = false;                    ///< test the Holder first
+    std::string owner;                       ///< may be empty although the lock is held
+    std::chrono::milliseconds remaining{0};  ///< until the key expires
+};
+
 /// A lock, or the reason why there is none. The end of its scope releases the lock, as redlock_lock_free()
 /// does. Move-only. Thread-safe, except for moving and destroying. It may outlive its Client.
 class Lock {
@@ -103,12 +123,39 @@ class Lock {
         return Result{redlock_unlock(handle_.get(), &error), error.message};
     }
 
+    /// Calls redlock_on_lost(). `function` must not throw. The destructor waits for it, unless it runs there.
+    /// Not thread-safe.
+    __attribute__((warn_unused_result)) Result on_lost(std::function<void()> function) {
+        std::unique_ptr<Function>& kept = handle_.get_deleter().on_lost;
+        const redlock_lost_fn call = function ? &Lock::call_once : nullptr;
+        const bool is_first = !kept;  // otherwise the library refuses it
+        if (is_first) kept.reset(new Function{std::move(function)});
+        redlock_error error;
+        const int code = redlock_on_lost(handle_.get(), call, kept.get(), &error);
+        if (code != REDLOCK_OK && is_first) kept.reset();
+        return Result{code, error.message};
+    }
+
+    /// Calls redlock_detach(). Returns the text for Client::adopt(), which is empty if the lock was not held.
+    std::string detach() {
+        const char* text = nullptr;
+        return redlock_detach(handle_.get(), &text, nullptr) == REDLOCK_OK ? text : "";
+    }
+
    private:
     friend class Client;
 
+    using Function = std::function<void()>;
+
     struct Free {
         void operator()(redlock_lock* handle) const noexcept { redlock_lock_free(handle); }
+        std::unique_ptr<Function> on_lost;  ///< here it outlives the handle, also in an assignment
     };
+
+    /// The function may destroy its Lock, so it is moved out first.
+    static void call_once(void* function) noexcept {
+        Function{std::move(*static_cast<Function*>(function))}();
+    }
 
     Lock(redlock_lock* handle, Result acquired) noexcept : handle_{handle}, acquired_{std::move(acquired)} {}
 
@@ -169,17 +216,42 @@ class Client {
     __attribute__((warn_unused_result)) Lock acquire(const char* name, std::chrono::milliseconds ttl,
                                                      std::chrono::milliseconds wait = {},
                                                      std::uint32_t flags = 0) noexcept {
-        if (!opened_) return Lock{nullptr, Result{code(), message()}};
-        redlock_lock* lock = nullptr;
-        redlock_error error;
-        redlock_acquire(handle_.get(), name, ttl.count(), wait.count(), flags, &lock, &error);
-        return Lock{lock, Result{error.code, error.message}};
+        return acquire(name, options_of(ttl, wait, flags));
     }
     __attribute__((warn_unused_result)) Lock acquire(const std::string& name, std::chrono::milliseconds ttl,
                                                      std::chrono::milliseconds wait = {},
                                                      std::uint32_t flags = 0) noexcept {
-        if (!has_nul(name)) return acquire(name.c_str(), ttl, wait, flags);
-        return Lock{nullptr, Result{REDLOCK_INVALID_ARGUMENT, "invalid_argument: the name has a NUL byte"}};
+        return acquire(name, options_of(ttl, wait, flags));
+    }
+
+    /// These call redlock_acquire_with().
+    __attribute__((warn_unused_result)) Lock acquire(const char* name, const LockOptions& how) noexcept {
+        return take(redlock_acquire_with, name, how);
+    }
+    __attribute__((warn_unused_result)) Lock acquire(const std::string& name,
+                                                     const LockOptions& how) noexcept {
+        return has_nul(name) ? Lock{nullptr, name_with_nul<Result>()} : acquire(name.c_str(), how);
+    }
+
+    /// Calls redlock_adopt() with the text from Lock::detach().
+    __attribute__((warn_unused_result)) Lock adopt(const std::string& text, const LockOptions& how) noexcept {
+        return has_nul(text) ? Lock{nullptr, name_with_nul<Result>()}
+                             : take(redlock_adopt, text.c_str(), how);
+    }
+
+    /// These call redlock_inspect().
+    __attribute__((warn_unused_result)) Holder inspect(const char* name) {
+        if (!opened_) return Holder{code(), message()};
+        redlock_holder seen;
+        redlock_error error;
+        Holder holder{redlock_inspect(handle_.get(), name, &seen, sizeof seen, &error), error.message};
+        holder.is_held = seen.is_held != 0;
+        holder.owner = seen.owner;
+        holder.remaining = std::chrono::milliseconds{seen.remaining_ms};
+        return holder;
+    }
+    __attribute__((warn_unused_result)) Holder inspect(const std::string& name) {
+        return has_nul(name) ? name_with_nul<Holder>() : inspect(name.c_str());
     }
 
     /// Calls redlock_shutdown(), so it is safe in a signal handler.
@@ -192,6 +264,35 @@ class Client {
 
     /// C would cut the text there, and so use another lock or password.
     static bool has_nul(const std::string& text) noexcept { return text.find('\0') != std::string::npos; }
+
+    template <class Outcome>
+    static Outcome name_with_nul() noexcept {
+        return Outcome{REDLOCK_INVALID_ARGUMENT, "invalid_argument: the name has a NUL byte"};
+    }
+
+    static LockOptions options_of(std::chrono::milliseconds ttl, std::chrono::milliseconds wait,
+                                  std::uint32_t flags) noexcept {
+        LockOptions how;
+        how.ttl = ttl;
+        how.wait = wait;
+        how.flags = flags;
+        return how;
+    }
+
+    Lock take(decltype(&redlock_adopt) call, const char* text, const LockOptions& how) noexcept {
+        if (!opened_) return Lock{nullptr, Result{code(), message()}};
+        redlock_options options = REDLOCK_OPTIONS_INIT;
+        options.flags = how.flags;
+        options.ttl_ms = how.ttl.count();
+        options.wait_ms = how.wait.count();
+        options.wait_unreachable_ms = how.wait_unreachable.count();
+        options.renew_limit_ms = how.renew_limit.count();
+        options.at_least_ms = how.at_least.count();
+        redlock_lock* lock = nullptr;
+        redlock_error error;
+        call(handle_.get(), text, &options, &lock, &error);
+        return Lock{lock, Result{error.code, error.message}};
+    }
 
     template <class Settings>
     void open(const Settings& settings, redlock_log_fn log, void* context) {

@@ -38,7 +38,8 @@ struct Handoff {
     /// Lock::detach() survives a round trip through parse() unchanged.
     [[nodiscard]] std::string str() const;
 
-    /// Parses the output of str(). Throws std::invalid_argument for any other text, or an empty Handoff's.
+    /// Parses the output of str(), which a line end may follow. Throws std::invalid_argument for any other
+    /// text, or an empty Handoff's.
     [[nodiscard]] static Handoff parse(std::string_view text);
 };
 

@@ -24,6 +24,7 @@ redlock_c_program(site_mutex sites/mutex.cpp)
 redlock_c_program(site_callbacks sites/callbacks.cpp)
 redlock_c_program(orders_c "${PROJECT_SOURCE_DIR}/examples/c/orders.c")
 set_target_properties(redlock_orders_c PROPERTIES C_STANDARD 99) # proves that c.h is valid C99
+redlock_c_program(sessions "${PROJECT_SOURCE_DIR}/examples/c/sessions.c")
 redlock_c_program(orders_cxx11 "${PROJECT_SOURCE_DIR}/examples/c/orders.cpp")
 target_compile_definitions(redlock_c_tests PRIVATE "REDLOCK_C_PROGRAMS=\"$<TARGET_FILE_DIR:redlock_site_loop>\"")
 

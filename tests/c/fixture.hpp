@@ -31,6 +31,7 @@ MATCHER_P2(Is, code, words, "") {  // NOLINT(readability-identifier-naming): as 
     return arg.code() == code && std::string{arg.message()}.find(words) != std::string::npos;
 }
 [[nodiscard]] inline auto is_ok() { return Is(REDLOCK_OK, ""); }
+[[nodiscard]] inline auto is_invalid(const char* words) { return Is(REDLOCK_INVALID_ARGUMENT, words); }
 
 // Collects the lines of a log function. Create it before the client.
 class Lines {

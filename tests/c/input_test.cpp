@@ -15,8 +15,6 @@ namespace {
 
 struct CInput : WithClients {};
 
-[[nodiscard]] auto is_invalid(const char* words) { return Is(REDLOCK_INVALID_ARGUMENT, words); }
-
 // Calls with an error and without one.
 template <class Call>
 [[nodiscard]] cxx11::Result result_of(const Call& call) {

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs the call sites in sites/, and the programs of the guide.
+#include <signal.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
+#include <array>
 #include <cstddef>
 #include <fstream>
 #include <iterator>
@@ -14,6 +17,8 @@
 #include "support/child_process.hpp"
 #include "support/cluster.hpp"
 #include "support/posix.hpp"
+#include "support/socket.hpp"
+#include "support/variables.hpp"
 
 namespace redlock::test {
 namespace {
@@ -25,6 +30,7 @@ class Program {
         process_.start({.arguments = arguments, .output_file = folder_.file("output")});
     }
 
+    [[nodiscard]] pid_t pid() const { return process_.pid(); }
     [[nodiscard]] bool runs() { return process_.running(); }
 
     // Waits for its end, and returns "exit 0: " or "signal 6: " and its output.
@@ -105,6 +111,46 @@ TEST(CExamples, they_lock_a_server_that_has_just_started_or_say_why_not) {
         EXPECT_THAT(program->end(),
                     ::testing::AllOf(StartsWith("exit 0: "), HasSubstr("ships with the fencing")));
     }
+}
+
+// One request to the example `sessions`.
+class Visit {
+   public:
+    Visit(std::uint16_t port, const std::string& lines) {
+        EXPECT_TRUE(eventually(
+            patience, [&] { return (socket_ = connect_to(Address::loopback(port))) && send(lines); }));
+    }
+
+    bool send(const std::string& lines) {
+        return ::send(socket_.get(), lines.data(), lines.size(), MSG_NOSIGNAL) > 0;
+    }
+
+    [[nodiscard]] std::string answer() {
+        std::array<char, 8> text{};
+        EXPECT_TRUE(eventually(patience, [&] { return ::read(socket_.get(), text.data(), 3) > 0; }));
+        return text.data();
+    }
+
+   private:
+    FileDescriptor socket_;
+};
+
+TEST(CExamples, a_forking_server_takes_the_session_from_a_hung_worker_and_fails_fast_without_Redis) {
+    RedisServer redis;
+    const Variables variables{{{"REDLOCK_NODES", redis.uri()}}};
+    const std::uint16_t port = free_port();
+    Program server{"sessions", {std::to_string(port), "3000"}};
+    Visit hung{port, "42\n"};
+    ASSERT_TRUE(eventually(patience, [&] { return redis.get("session/42").has_value(); }));
+    EXPECT_EQ((Visit{port, "7\nother\n"}.answer()), "200");
+    EXPECT_EQ((Visit{port, "42\nnext\n"}.answer()), "200");
+    EXPECT_TRUE(hung.send("late\n"));
+    EXPECT_EQ(hung.answer(), "500");
+    redis.kill();
+    EXPECT_EQ((Visit{port, "42\nnever\n"}.answer()), "503");
+    ::kill(server.pid(), SIGTERM);
+    EXPECT_THAT(server.end(), ::testing::AllOf(StartsWith("exit 0: "), HasSubstr("session/42 is next"),
+                                               Not(HasSubstr("is late"))));
 }
 
 }  // namespace

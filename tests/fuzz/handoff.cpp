@@ -49,7 +49,8 @@ constexpr std::size_t huge = std::size_t{1} << 18U;
 }
 
 void must_be_sound(const Handoff& handoff, std::string_view text) {
-    must(handoff.str() == text, "str() reproduces the parsed text", text);
+    const std::string own = handoff.str();
+    must(own == text || own + "\n" == text || own + "\r\n" == text, "str() reproduces the parsed text", text);
     must(static_cast<bool>(handoff), "a parsed Handoff is not empty", text);
     must(!handoff.token.str().empty(), "a parsed Handoff has a token", text);
     must(handoff.remaining.count() >= 0, "the remaining validity is not negative", text);

@@ -136,10 +136,17 @@ TEST(HandoffText, Anything_else_is_refused) {
           "redlock1 token 5 7 18446744073709551615:name", "redlock1 token 5 99999999999999999999 4:name",
           "redlock1 to\tken 5 7 4:name", "redlock1 token 5  4:name", " redlock1 token 5 7 4:name",
           "redlock1 token 5 9007199254740993 4:name", "redlock1 token 5 7 +4:name",
-          "redlock1 token 5 7 4:name\n"}) {
+          "redlock1 token 5 7 4:name\n\n"}) {
         EXPECT_THROW(static_cast<void>(Handoff::parse(text)), std::invalid_argument) << text;
     }
     EXPECT_THROW(static_cast<void>(Handoff::parse(Handoff{}.str())), std::invalid_argument);
+}
+
+TEST(HandoffText, A_line_end_may_follow_even_a_name_that_ends_in_one) {
+    for (const std::string name : {"name", "name\n", "name\r"}) {
+        const std::string text = Handoff{{name}, Token::parse("token"), {7}, 5ms}.str();
+        for (const char* end : {"", "\n", "\r\n"}) EXPECT_EQ(Handoff::parse(text + end).str(), text);
+    }
 }
 
 // The message must not be the one for a bad token.
