@@ -225,7 +225,9 @@ typedef struct redlock_holder {
 
 /** Asks the servers who holds the lock `name`, and changes nothing; since 1.1. Pass `sizeof *holder` as
  * `size`. Blocks as one try does. Fails with REDLOCK_UNREACHABLE if the servers cannot tell: they are down,
- * they disagree, or they have no key but are in quarantine. After such a failure, *holder is all zeros. */
+ * they disagree, or they have no key but are in quarantine. After such a failure, *holder is all zeros.
+ *
+ * If a server has just lost its data, a held lock may seem free until its holder has put it back. */
 int redlock_inspect(redlock_client* client, const char* name, redlock_holder* holder, size_t size,
                     redlock_error* error);
 

@@ -175,9 +175,9 @@ TEST(UnsafeServers, a_preloaded_file_or_a_running_backup_is_not_durable) {
                                {"appendfsync", "always"},
                                {"preload-file", preload}});
     };
-    const char* const durable = "aof_enabled:1\r\nbackup_in_progress:1\r\naof_current_size:88\r\n";
-    EXPECT_THAT(about(durable, ""), Not(testing::ContainsRegex("durab|twice")));
-    EXPECT_THAT(about(durable, "rdb:/backup.rdb"),
+    const char* const with_file = "aof_enabled:1\r\nbackup_in_progress:1\r\naof_current_size:88\r\n";
+    EXPECT_THAT(about(with_file, ""), Not(testing::ContainsRegex("durab|twice")));
+    EXPECT_THAT(about(with_file, "rdb:/backup.rdb"),
                 AllOf(HasSubstr("warning not_durable"), HasSubstr("set: remove preload-file")));
     EXPECT_THAT(
         about("aof_enabled:1\r\naof_rewrite_in_progress:1\r\nbackup_in_progress:1\r\n", ""),
