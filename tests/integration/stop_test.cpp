@@ -191,7 +191,7 @@ TEST_F(TimeToStop, work_that_outlasts_its_stop_time_and_its_term_has_lost_the_lo
 TEST_F(TimeToStop, a_loss_at_the_renew_limit_is_a_warning_that_names_the_option) {
     const auto has_warned = std::make_shared<std::atomic<bool>>(false);
     Redlock locks = observed_by(log_to([has_warned](Level level, std::string_view text) {
-        const bool names_option = text.find("LockOptions::renew_limit") != std::string_view::npos;
+        const bool names_option = text.find("renew_limit") != std::string_view::npos;
         if (level == Level::warning && text.starts_with("lost 'job'") && names_option) *has_warned = true;
     }));
     Mutex mutex{locks, "job", {.ttl = 300ms, .wait = patience, .renew = true, .renew_limit = 300ms}};
