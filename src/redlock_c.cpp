@@ -92,10 +92,10 @@ static int report_described(redlock_error* error, int code, const Describe& desc
 }
 
 [[nodiscard]] static int code_of(const Failure& failure) noexcept {
+    if (failure.is_login_refused()) return REDLOCK_LOGIN_REFUSED;
     switch (failure.code()) {
         case errc::contended: return REDLOCK_CONTENDED;
-        case errc::unreachable:
-            return failure.is_login_refused() ? REDLOCK_LOGIN_REFUSED : REDLOCK_UNREACHABLE;
+        case errc::unreachable: return REDLOCK_UNREACHABLE;
         case errc::too_slow: return REDLOCK_TOO_SLOW;
         case errc::cancelled: return REDLOCK_CANCELLED;
         case errc::lost: return REDLOCK_LOST;
@@ -367,10 +367,13 @@ REDLOCK_C_API int redlock_acquire_with(redlock_client* client, const char* name,
 
 REDLOCK_C_API int redlock_adopt(redlock_client* client, const char* text, const redlock_options* options,
                                 redlock_lock** lock, redlock_error* error) {
-    return take(client, text, "the text", options, lock, error,
-                [text](redlock::Redlock& locks, const auto& how) {
-                    return locks.adopt(redlock::Handoff::parse(text), how);
-                });
+    return take(
+        client, text, "the text", options, lock, error, [text](redlock::Redlock& locks, const auto& how) {
+            auto adopted = locks.adopt(redlock::Handoff::parse(text), how);
+            if (!adopted && adopted.error() == redlock::errc::unknown)
+                adopted.error().set_login_refused(redlock::detail::refuse_login(adopted.error().nodes()));
+            return adopted;
+        });
 }
 
 REDLOCK_C_API int redlock_inspect(redlock_client* client, const char* name, redlock_holder* holder,

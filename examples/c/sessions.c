@@ -43,8 +43,13 @@ static int handle(redlock_client* client, FILE* request) {
     how.wait_ms = 10000;            // wait for other requests of this session,
     how.wait_unreachable_ms = 500;  // but hardly for Redis
     redlock_lock* lock = NULL;
-    int code = redlock_acquire_with(client, name, &how, &lock, NULL);
-    if (code != REDLOCK_OK) return code == REDLOCK_CONTENDED ? 409 : 503;
+    redlock_error error;
+    int code = redlock_acquire_with(client, name, &how, &lock, &error);
+    if (code == REDLOCK_CONTENDED) return 409;
+    if (code != REDLOCK_OK) {
+        fprintf(stderr, "%s\n", error.message);
+        return 503;
+    }
 
     run_request(request, data);
     code = redlock_extend(lock, how.ttl_ms, NULL);  // asks Redis whether the lock is still ours

@@ -143,13 +143,15 @@ typedef struct redlock_options {
     int64_t wait_ms; /**< likewise; 0 by default */
     /** Ends the wait with REDLOCK_UNREACHABLE once the servers have been down, silent or in quarantine for
      * this long. The call still waits for a holder, and never beyond `wait_ms`. With 0, it ends at the first
-     * refusal, or after about 50 ms of silence. The default is REDLOCK_FOREVER. */
+     * refusal, or after about 50 ms of silence. While the holder is a thread of this client, the call may
+     * wait for it without asking the servers. The default is REDLOCK_FOREVER. */
     int64_t wait_unreachable_ms;
     /** With REDLOCK_RENEW: the lock expires this long after it was acquired or adopted, even if your thread
-     * hangs. It is at least `ttl_ms`. The default is REDLOCK_FOREVER. */
+     * hangs. Only redlock_extend() can prolong it further. It is at least `ttl_ms`. The default is
+     * REDLOCK_FOREVER. */
     int64_t renew_limit_ms;
-    /** If you release the lock earlier than this after it was acquired, its key stays until then. With
-     * `ttl_ms`, the most, it is left to expire. The default is 0. */
+    /** If you release the lock earlier than this after it was acquired, its key stays until then, unless a
+     * server loses its data. With `ttl_ms`, the most, it is left to expire. The default is 0. */
     int64_t at_least_ms;
 } redlock_options;
 
@@ -171,7 +173,8 @@ uint64_t redlock_fencing_token(const redlock_lock* lock);
 /** Makes the lock last `ttl_ms` from now. Blocks as one try does. After REDLOCK_LOST, stop your work. After
  * REDLOCK_UNKNOWN or REDLOCK_SYSTEM, go by redlock_remaining_ms().
  *
- * It succeeds only if the servers still have your key, so call it in place of "GET and compare". */
+ * Call it in place of "GET and compare": it fails if your key was deleted or replaced. If a server has lost
+ * all its data, it puts the key back, and only the quarantine has kept others out meanwhile. */
 int redlock_extend(redlock_lock* lock, int64_t ttl_ms, redlock_error* error);
 
 /** Learns that a lock is lost. It may block and may call anything, even redlock_lock_free(), but must return
@@ -182,7 +185,8 @@ typedef void (*redlock_lost_fn)(void* context);
  * A release does not call it. It runs on a thread of the library, or inside this call if the lock is lost
  * already. A lock takes one function.
  *
- * After a pause of the process it comes late, so test redlock_remaining_ms() too. */
+ * Freeing the lock cancels a call that has not begun, even after REDLOCK_LOST. After a pause of the process
+ * the call comes late, so test redlock_remaining_ms() too. */
 int redlock_on_lost(redlock_lock* lock, redlock_lost_fn function, void* context, redlock_error* error);
 
 /** Releases the lock, and waits for the answer as one try does. Use it if you want to learn of REDLOCK_LOST.
@@ -200,13 +204,18 @@ void redlock_lock_free(redlock_lock* lock);
  * somebody adopts it. Fails with REDLOCK_LOST if you do not hold the lock. You must still free the handle.
  *
  * Sets *text to what redlock_adopt() needs, or to NULL after a failure; `text` may be NULL. The text is
- * printable if the name is, and is valid until you free the handle. Protect it like a password. */
+ * printable if the name is, has spaces, and is valid until you free the handle. Protect it like a password.
+ */
 int redlock_detach(redlock_lock* lock, const char** text, redlock_error* error);
 
-/** Takes over a lock from redlock_detach(), in any process, and makes it last `ttl_ms` from now; since 1.1.
- * A line end after `text` does no harm. The options are those of redlock_acquire_with(), except that it tries
- * once, whatever `wait_ms` says. Fails with REDLOCK_LOST if the lock has expired or was released, and with
- * REDLOCK_UNKNOWN if the servers do not answer. After a failure, *lock is NULL.
+/** Takes over a lock from redlock_detach(), in any process; since 1.1. A line end after `text` does no harm.
+ * You then hold the lock for `ttl_ms`. If its key has more time left, it keeps that until you release the
+ * lock or shorten it with redlock_extend().
+ *
+ * It blocks as one try does, whatever the two waits say. Like redlock_acquire(), it may wait out a
+ * quarantine, unless you set `wait_unreachable_ms` or REDLOCK_KEEP_DEADLINE. Fails with REDLOCK_LOST if the
+ * lock has expired or was released, and with REDLOCK_UNKNOWN if the servers do not answer. After a failure,
+ * *lock is NULL.
  *
  * Adopt a text once: two adopters would both hold the lock. To pass it on, detach it again. The fencing token
  * may change, so read it from the new handle. */
@@ -225,7 +234,7 @@ typedef struct redlock_holder {
 
 /** Asks the servers who holds the lock `name`, and changes nothing; since 1.1. Pass `sizeof *holder` as
  * `size`. Blocks as one try does. Fails with REDLOCK_UNREACHABLE if the servers cannot tell: they are down,
- * they disagree, or they have no key but are in quarantine. After such a failure, *holder is all zeros.
+ * they disagree, or they have no key and a quarantine has begun. After such a failure, *holder is all zeros.
  *
  * If a server has just lost its data, a held lock may seem free until its holder has put it back. */
 int redlock_inspect(redlock_client* client, const char* name, redlock_holder* holder, size_t size,

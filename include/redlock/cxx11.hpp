@@ -102,7 +102,8 @@ class Lock {
     /// Return why the Lock is false: the failure of Client::acquire(), or else REDLOCK_LOST.
     int code() const noexcept { return is_over() ? REDLOCK_LOST : acquired_.code(); }
     const char* message() const noexcept {
-        return is_over() ? "lost: the lock has expired, or was lost or released" : acquired_.message();
+        return is_over() ? "lost: the lock has expired, or was lost, released or detached"
+                         : acquired_.message();
     }
 
     /// These call redlock_remaining_ms() and redlock_fencing_token().
@@ -216,21 +217,21 @@ class Client {
     __attribute__((warn_unused_result)) Lock acquire(const char* name, std::chrono::milliseconds ttl,
                                                      std::chrono::milliseconds wait = {},
                                                      std::uint32_t flags = 0) noexcept {
-        return acquire(name, options_of(ttl, wait, flags));
+        return acquire_with(name, options_of(ttl, wait, flags));
     }
     __attribute__((warn_unused_result)) Lock acquire(const std::string& name, std::chrono::milliseconds ttl,
                                                      std::chrono::milliseconds wait = {},
                                                      std::uint32_t flags = 0) noexcept {
-        return acquire(name, options_of(ttl, wait, flags));
+        return acquire_with(name, options_of(ttl, wait, flags));
     }
 
     /// These call redlock_acquire_with().
-    __attribute__((warn_unused_result)) Lock acquire(const char* name, const LockOptions& how) noexcept {
+    __attribute__((warn_unused_result)) Lock acquire_with(const char* name, const LockOptions& how) noexcept {
         return take(redlock_acquire_with, name, how);
     }
-    __attribute__((warn_unused_result)) Lock acquire(const std::string& name,
-                                                     const LockOptions& how) noexcept {
-        return has_nul(name) ? Lock{nullptr, name_with_nul<Result>()} : acquire(name.c_str(), how);
+    __attribute__((warn_unused_result)) Lock acquire_with(const std::string& name,
+                                                          const LockOptions& how) noexcept {
+        return has_nul(name) ? Lock{nullptr, name_with_nul<Result>()} : acquire_with(name.c_str(), how);
     }
 
     /// Calls redlock_adopt() with the text from Lock::detach().

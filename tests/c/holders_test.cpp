@@ -53,6 +53,7 @@ TEST_F(CHolders, a_server_that_cannot_tell_does_not_say_that_a_lock_is_free) {
     cxx11::Client stranger{
         {{"host", server.socket_path()}, {"user", "x"}, {"password", "y"}}, Lines::add, &lines};
     EXPECT_THAT(stranger.inspect("a"), Is(REDLOCK_LOGIN_REFUSED, "WRONGPASS"));
+    EXPECT_THAT(stranger.adopt(locks.acquire("c", 60s).detach(), {}), Is(REDLOCK_LOGIN_REFUSED, "WRONGPASS"));
     server.restart();
     EXPECT_THAT(rival.acquire("a", 60s, 0s, REDLOCK_KEEP_DEADLINE), Is(REDLOCK_UNREACHABLE, "quarantine"));
     EXPECT_THAT(locks.inspect("b"), Is(REDLOCK_UNREACHABLE, "quarantine"));

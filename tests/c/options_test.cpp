@@ -32,7 +32,7 @@ TEST_F(COptions, the_defaults_try_once_for_ten_seconds) {
     for (const redlock_options* options : {&defaults, static_cast<const redlock_options*>(nullptr)}) {
         EXPECT_THAT(acquiring(options), is_ok());
         EXPECT_TRUE(ttl > 5s && ttl <= 10s) << ttl.count();
-        auto held = rival.acquire("a", cxx11::LockOptions{});
+        auto held = rival.acquire_with("a", cxx11::LockOptions{});
         EXPECT_THAT(acquiring(options), Is(REDLOCK_CONTENDED, "'a'"));
         EXPECT_THAT(held.unlock(), is_ok());
     }
@@ -41,7 +41,7 @@ TEST_F(COptions, the_defaults_try_once_for_ten_seconds) {
 TEST_F(COptions, a_hung_holder_loses_a_renewed_lock_at_the_limit) {
     const auto began = std::chrono::steady_clock::now();
     const auto hung =
-        locks.acquire("a", {.ttl = 1s, .wait = patience, .flags = REDLOCK_RENEW, .renew_limit = 2s});
+        locks.acquire_with("a", {.ttl = 1s, .wait = patience, .flags = REDLOCK_RENEW, .renew_limit = 2s});
     ASSERT_THAT(hung, is_ok());
     EXPECT_THAT(rival.acquire("a", 60s, patience), is_ok());
     EXPECT_GT(std::chrono::steady_clock::now() - began, 1500ms);
@@ -51,7 +51,7 @@ TEST_F(COptions, a_hung_holder_loses_a_renewed_lock_at_the_limit) {
 }
 
 TEST_F(COptions, a_lock_is_left_to_expire_in_silence) {
-    EXPECT_THAT(locks.acquire("a", {.ttl = 60s, .at_least = 60s}), is_ok());
+    EXPECT_THAT(locks.acquire_with("a", {.ttl = 60s, .at_least = 60s}), is_ok());
     EXPECT_THAT(locks.acquire("a", 60s), Is(REDLOCK_CONTENDED, "'a'"));
     locks = client();  // closes it
     EXPECT_GT(server.pttl("a").value_or(0ms), 40s);
@@ -61,13 +61,13 @@ TEST_F(COptions, a_lock_is_left_to_expire_in_silence) {
 TEST_F(COptions, a_call_waits_for_a_holder_but_not_for_an_outage) {
     const cxx11::LockOptions how{.wait = cxx11::endless, .wait_unreachable = 1s};
     auto held = rival.acquire("a", 60s);
-    auto waiter = std::async(std::launch::async, [&] { return locks.acquire("a", how); });
+    auto waiter = std::async(std::launch::async, [&] { return locks.acquire_with("a", how); });
     ASSERT_TRUE(has_waiter("a"));
     EXPECT_THAT(held.unlock(), is_ok());
     held = waiter.get();
     EXPECT_THAT(held, is_ok());
 
-    waiter = std::async(std::launch::async, [&] { return rival.acquire("a", how); });
+    waiter = std::async(std::launch::async, [&] { return rival.acquire_with("a", how); });
     ASSERT_TRUE(has_waiter("a"));
     server.kill();
     EXPECT_THAT(waiter.get(), Is(REDLOCK_UNREACHABLE, "redis.sock"));
@@ -77,11 +77,11 @@ TEST_F(COptions, a_call_fails_at_once_if_the_server_hangs_or_is_in_quarantine) {
     const cxx11::LockOptions how{.wait = cxx11::endless, .wait_unreachable = 0ms};
     ASSERT_THAT(locks.acquire("warm-up", 60s), is_ok());
     server.pause();
-    EXPECT_THAT(locks.acquire("a", how), Is(REDLOCK_UNREACHABLE, "timeout"));
+    EXPECT_THAT(locks.acquire_with("a", how), Is(REDLOCK_UNREACHABLE, "timeout"));
     server.resume();
     server.query({"FLUSHALL"});
     EXPECT_TRUE(eventually(patience, [&] {  // a busy machine may be late instead
-        return ::testing::Value(client().acquire("b", how),
+        return ::testing::Value(client().acquire_with("b", how),
                                 Is(REDLOCK_UNREACHABLE, "wait_unreachable_ms if"));
     }));
 }

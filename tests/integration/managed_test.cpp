@@ -161,6 +161,11 @@ TEST(Managed, a_missing_right_to_a_database_has_its_own_remedy) {
     }
 }
 
+TEST(Managed, a_renamed_SUBSCRIBE_is_no_failed_probe) {
+    const RedisServer server{{.arguments = {"--rename-command", "SUBSCRIBE", ""}}};
+    EXPECT_THAT(report_on(server.uri(), patient()), testing::Not(HasSubstr("command_failed")));
+}
+
 TEST(Managed, a_probe_that_fails_is_no_success) {
     RedisServer server;
     for (const auto& [command, finding] : {std::pair{"SET", "error command_failed"},

@@ -178,7 +178,12 @@ TEST(UnsafeServers, a_preloaded_file_or_a_running_backup_is_not_durable) {
     const char* const with_file = "aof_enabled:1\r\nbackup_in_progress:1\r\naof_current_size:88\r\n";
     EXPECT_THAT(about(with_file, ""), Not(testing::ContainsRegex("durab|twice")));
     EXPECT_THAT(about(with_file, "rdb:/backup.rdb"),
-                AllOf(HasSubstr("warning not_durable"), HasSubstr("set: remove preload-file")));
+                AllOf(HasSubstr("warning not_durable"), HasSubstr("set: remove preload-file"),
+                      HasSubstr("twice: it has preload-file")));
+    EXPECT_THAT(about("aof_enabled:1\r\naof_rewrite_in_progress:1\r\nbackup_in_progress:1\r\n"
+                      "aof_current_size:99\r\naof_base_size:88\r\n",
+                      ""),
+                Not(testing::ContainsRegex("warning not_durable|twice")));
     EXPECT_THAT(
         about("aof_enabled:1\r\naof_rewrite_in_progress:1\r\nbackup_in_progress:1\r\n", ""),
         AllOf(HasSubstr("appendonly is no"), HasSubstr("a restart forgets"), Not(HasSubstr("rewrite"))));

@@ -10,6 +10,7 @@
 #include "integration/fencing_parts.hpp"
 #include "integration/waiting_parts.hpp"
 #include "redlock/handoff.hpp"
+#include "support/delay_proxy.hpp"
 #include "support/recorder.hpp"
 
 namespace redlock::test {
@@ -247,6 +248,20 @@ TEST(WaitingInLine, a_waiter_that_has_asked_no_node_gives_the_reason_of_the_node
         EXPECT_THAT(silent.message(),
                     testing::AllOf(testing::HasSubstr(hung.uri()), testing::HasSubstr("disk")));
     }
+}
+
+TEST(WaitingInLine, an_impatient_waiter_that_has_left_does_not_cut_the_attempts_of_others_short) {
+    Cluster cluster{1};
+    DelayProxy proxy{cluster.uris(), 0ms};
+    Redlock locks{proxy.uris(), {.quorum_timeout = 30s}};
+    auto held = connect_to(cluster).try_lock("name", 1h).value();
+    auto waiter = wait_in_thread(locks, "name", {.ttl = 1h, .wait = patience});
+    ASSERT_TRUE(are_queued(cluster, "name", 1));
+    EXPECT_FALSE(locks.lock("name", {.wait = 10ms, .wait_unreachable = 0ms}).has_value());
+    proxy.set_delay(100ms);
+    EXPECT_TRUE(held.unlock());
+    auto lock = waiter.get();
+    EXPECT_TRUE(lock) << lock.error().message();
 }
 
 }  // namespace

@@ -274,7 +274,7 @@ TEST(Endpoint, an_error_shows_the_host_if_it_cannot_be_a_secret) {
         {"redis://10.0.0.1:x", "'redis://10.0.0.1'"},
         {"redis://[2001:db8::1]:x", "'redis://[2001:db8::1]'"},
         {"REDIS://h/x", "'REDIS://h'"},
-        {"tls://h:0", "'tls://h:0'"},
+        {"tls://h/x", "'tls://h'"},
         {"valkeys+cluster://h", "'valkeys+cluster://h'"},
         {"valkey-hunter2://h", "'***://***'"},
         {"redis-sentinel://s1/orders", "'redis-sentinel://s1'"},

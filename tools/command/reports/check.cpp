@@ -151,6 +151,8 @@ int print(Verdict verdict, bool is_json) {
     } else {
         std::string details = report.nodes.empty() && notes.empty() ? "" : to_string(report);
         if (!report.is_fit()) details.erase(0, details.find('\n') + 1);  // our headline replaces that line
+        if (details.contains("docs/"))
+            details += "docs/ is installed in share/doc/redlock*, below /usr/local or /usr\n";
         std::cout << headline(verdict.status, verdict.summary)
                   << (::isatty(STDOUT_FILENO) == 1 ? details : without_bars(details));
     }

@@ -60,8 +60,7 @@ class DurabilityExamination {
     void examine_settings() {
         if (!config_value(facts_.preload).empty()) {
             warn("preload-file is set, so each start loads that file in place of its newer data",
-                 "remove preload-file from its configuration before its next start; or do not turn the "
-                 "quarantine off");
+                 preload_remedy);
         }
         const Product product = product_of(facts_.server);
         const std::string_view remedy = product.against_forgetting;

@@ -36,6 +36,8 @@ inline constexpr std::string_view busy_remedy =
     "data";
 inline constexpr std::string_view few_replicas_remedy =
     "start its replicas; a lower min-replicas-to-write lets a failover lose more writes and locks";
+inline constexpr std::string_view preload_remedy =
+    "remove preload-file from its configuration before its next start; or do not turn the quarantine off";
 inline constexpr std::string_view rewrite_remedy =
     "do not restart it before then; if the rewrite fails, read the server's log; see docs/operate/nodes.md";
 

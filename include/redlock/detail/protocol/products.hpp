@@ -86,15 +86,17 @@ inline constexpr std::string_view loading_error = "LOADING it is loading its dat
     return info_field(persistence, "aof_rewrite_in_progress") == "1" ? "aof_rewrite_in_progress:1" : "";
 }
 
-/// Reads INFO persistence. Returns true if a rewrite is running, and the file has grown so much that Redis
-/// starts one by itself. INFO does not say whether a rewrite is the first since appendonly was turned on.
+/// Reads INFO persistence. Returns true if a rewrite is running for a backup, or because the file has grown
+/// so much. INFO does not say whether a rewrite is the first since appendonly was turned on.
 [[nodiscard]] inline bool is_routine_rewrite(std::string_view persistence) noexcept {
     std::uint64_t base = 0;
     std::uint64_t size = 0;
-    return unfinished_rewrite(persistence) == "aof_rewrite_in_progress:1" &&
-           read_number(info_field(persistence, "aof_base_size"), base) &&
-           read_number(info_field(persistence, "aof_current_size"), size) && base > 0 && size / 2 >= base &&
-           size > (std::uint64_t{64} << 20U);
+    if (unfinished_rewrite(persistence) != "aof_rewrite_in_progress:1" ||
+        !read_number(info_field(persistence, "aof_base_size"), base) || base == 0)
+        return false;
+    return info_field(persistence, "backup_in_progress") == "1" ||
+           (read_number(info_field(persistence, "aof_current_size"), size) && size / 2 >= base &&
+            size > (std::uint64_t{64} << 20U));
 }
 
 /// Reads INFO persistence.

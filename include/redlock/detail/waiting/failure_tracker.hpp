@@ -51,7 +51,8 @@ class FailureTracker {
         if (!has_passed(budget.began + std::min(budget.wait, waiter_.silence_limit()), engine_.now()))
             return false;
         const auto knows_holder = [](const LocalQueue& queue) { return queue.held || queue.taken_until; };
-        if (has_passed(budget.wait_ends(), engine_.now()) && !engine_.nodes().has_connected_quorum() &&
+        const TimePoint connect_is_late = last_of(budget.wait_ends(), budget.began + budget.attempt_time);
+        if (has_passed(connect_is_late, engine_.now()) && !engine_.nodes().has_connected_quorum() &&
             !queues_.read(waiter_, knows_holder))
             return true;
         // The waiter's budget may date from before a far node had logged in.
