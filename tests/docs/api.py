@@ -24,7 +24,7 @@ INTERNAL = {"detail", "promise_type", "await_resume", "rebind_executor"}
 # The same goes for these names with their members, and for this header.
 NOT_CALLED = re.compile(r"Async::Async$|Endpoints::Item|Failure::(set_|add_)|Lock::operator const bool&"
                         r"|LeaseClock::time_point::(reading|time_point)|Task::(take|operator co_await)|Token::Token"
-                        r"|hiredis::FreeReply|cxx11::(Error|Result|Setting)::"
+                        r"|hiredis::FreeReply|cxx11::(Error|Holder|Result|Setting)::"
                         r"|Options::defaults|Result::Base|make_error_code|testing::Node::Node")
 # The next release removes these, so the manual must not show them.
 SECOND_SPELLINGS = {"production_options", "Endpoints::all_of", "Endpoint::seeds", "Observer::on_node_up",

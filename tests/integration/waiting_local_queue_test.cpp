@@ -257,7 +257,7 @@ TEST(WaitingInLine, an_impatient_waiter_that_has_left_does_not_cut_the_attempts_
     auto held = connect_to(cluster).try_lock("name", 1h).value();
     auto waiter = wait_in_thread(locks, "name", {.ttl = 1h, .wait = patience});
     ASSERT_TRUE(are_queued(cluster, "name", 1));
-    EXPECT_FALSE(locks.lock("name", {.wait = 10ms, .wait_unreachable = 0ms}).has_value());
+    EXPECT_FALSE(got(locks.lock("name", {.wait = 10ms, .wait_unreachable = 0ms})));
     proxy.set_delay(100ms);
     EXPECT_TRUE(held.unlock());
     auto lock = waiter.get();
