@@ -3,7 +3,7 @@
 // A request has two lines: the session's ID, and its new data. REDLOCK_NODES names Redis.
 //
 //     printf '42\ncart=3\n' | nc 127.0.0.1 PORT
-#define _POSIX_C_SOURCE 200809L  // NOLINT(bugprone-reserved-identifier)
+#define _POSIX_C_SOURCE 200809L  // NOLINT(*-identifier*)
 
 #include <arpa/inet.h>
 #include <inttypes.h>
@@ -65,7 +65,7 @@ static int work(void) {
         fprintf(stderr, "%s\n", error.message);
         return 1;
     }
-    for (FILE* request; (request = fdopen(accept(listener, NULL, NULL), "r")) != NULL; fclose(request))
+    for (FILE* request = NULL; (request = fdopen(accept(listener, NULL, NULL), "r")) != NULL; fclose(request))
         dprintf(fileno(request), "%d\n", handle(client, request));
     redlock_close(client);  // before the exit, so that the last release arrives
     return 0;

@@ -130,6 +130,7 @@ class Lock {
         std::unique_ptr<Function>& kept = handle_.get_deleter().on_lost;
         const redlock_lost_fn call = function ? &Lock::call_once : nullptr;
         const bool is_first = !kept;  // otherwise the library refuses it
+        // NOLINTNEXTLINE(modernize-make-unique): C++11 lacks it
         if (is_first) kept.reset(new Function{std::move(function)});
         redlock_error error;
         const int code = redlock_on_lost(handle_.get(), call, kept.get(), &error);

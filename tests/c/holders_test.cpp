@@ -65,7 +65,7 @@ TEST_F(CHolders, the_holder_of_a_later_release_gets_zeros) {
     struct {
         redlock_holder known;
         std::int64_t added;
-    } later;
+    } later{};
     std::memset(&later, 0xff, sizeof later);
     redlock_client* const own = open();
     EXPECT_THAT(outcome_of(redlock_inspect, own, "a", &later.known, sizeof later), is_ok());

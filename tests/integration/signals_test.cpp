@@ -215,6 +215,7 @@ TEST(StopOnSignals, ends_a_poll_unless_its_thread_blocks_the_signal) {
             ::pthread_sigmask(is_blocked ? SIG_BLOCK : SIG_UNBLOCK, &term, nullptr);
             const std::jthread sender{[&, polling = ::pthread_self()](const std::stop_token& done) {
                 EXPECT_TRUE(!is_blocked || (fires_on(SIGTERM, stop) && ::write(ends[1], "", 1) == 1));
+                // NOLINTNEXTLINE(bugprone-bad-signal-to-kill-thread): it has a handler
                 while (!is_blocked && !done.stop_requested()) ::pthread_kill(polling, SIGTERM);
             }};
             pollfd readable{ends[0], POLLIN, 0};

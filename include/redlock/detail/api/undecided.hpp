@@ -26,6 +26,7 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
 /// Says why no quorum agrees in `seen`.
 [[nodiscard]] inline Failure undecided(std::string_view resource, Inspection seen) {
     std::vector<NodeReport> reports;
+    reports.reserve(seen.nodes.size());
     for (Inspection::Node& node : seen.nodes) reports.push_back(std::move(node.report));
     Failure failure{errc::unreachable, in_quotes(resource), std::move(reports)};
     failure.set_login_refused(refuse_login(failure.nodes()));
