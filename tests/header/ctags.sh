@@ -12,7 +12,7 @@ ctags=$(command -v ctags-universal || command -v ctags) || exit 77
 # Both lists have lines of the form file:line. A forward declaration has a semicolon before any brace.
 defined=$(grep -rnE --include='*.hpp' '^ *(template <.*> )?(class|struct) [^;{]*(\{.*)?$' redlock | cut -d: -f1,2 | sort -u)
 found=$("$ctags" --options=NONE -R -x --kinds-C++=cs --_xformat='%F:%n %s' redlock 2>/dev/null |
-    awk '$2 ~ /^(redlock::REDLOCK_ABI|redlock::cxx11::v1|std|fmt)(::|$)/ { print $1 }' | sort -u)
+    awk '$2 ~ /^(redlock::REDLOCK_ABI|redlock::cxx11::v2|std|fmt)(::|$)/ { print $1 }' | sort -u)
 
 missed=$(comm -23 <(echo "$defined") <(echo "$found"))
 if [[ -n $missed ]]; then
