@@ -238,14 +238,17 @@ static void check(const redlock_options& options) {
 class LostCall {
    public:
     /// Returns false if there is one already.
-    [[nodiscard]] bool set(const std::stop_token& lost, redlock_lost_fn function, void* context) {
+    [[nodiscard]] bool set(std::stop_token lost, redlock_lost_fn function, void* context) {
         // The function may free its lock, and so this object, before emplace() returns.
         const auto callback = std::make_shared<Callback>();
         if (is_set_.exchange(true)) return false;
         callback_ = callback;
-        callback->emplace(lost, Bound{function, context});
+        callback->emplace(std::move(lost), Bound{function, context});
         return true;
     }
+
+    /// In a forked child, the destructor could wait for ever for a thread of the parent.
+    void abandon() noexcept { std::construct_at(&callback_); }
 
    private:
     struct Bound {
@@ -277,7 +280,7 @@ struct redlock_client {
 struct redlock_lock {
     redlock::Lock held;
     std::string handoff;
-    redlock::detail::PerProcess<c::LostCall> on_lost;  ///< ends before `held`
+    c::LostCall on_lost;  ///< ends before `held`
     redlock::detail::ForkMark fork_mark;
 };
 
@@ -416,7 +419,7 @@ REDLOCK_C_API int redlock_on_lost(redlock_lock* lock, redlock_lost_fn function, 
     return c::guarded(error, [&]() -> redlock::Result<void> {
         if (auto checked = check_handle(lock); !checked) return checked;
         if (function == nullptr) return c::is_null("the function");
-        if (lock->on_lost.get().set(lock->held.lost(), function, context)) return {};
+        if (lock->on_lost.set(lock->held.lost(), function, context)) return {};
         return redlock::Failure{redlock::errc::invalid_argument, "the lock has a function already"};
     });
 }
@@ -446,5 +449,6 @@ REDLOCK_C_API int redlock_unlock(redlock_lock* lock, redlock_error* error) {
 
 REDLOCK_C_API void redlock_lock_free(redlock_lock* lock) {
     const c::CancellationDeferred deferred;
+    if (lock != nullptr && lock->fork_mark.is_forked()) lock->on_lost.abandon();
     delete lock;
 }

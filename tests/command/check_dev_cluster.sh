@@ -10,14 +10,7 @@ cd "$directory"
 server=$(command -v "${REDIS_SERVER:-redis-server}" || command -v valkey-server)
 find_cluster_options
 
-# The cluster's bus has the server's port plus 10,000.
-port=$(python3 -c '
-import contextlib, random, socket
-while True:
-    port = random.randrange(12000, 22000)
-    with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)), socket.create_server(("127.0.0.1", port + 10000)):
-        break
-print(port)')
+port=$(free_cluster_port)
 ask() { "$(command -v redis-cli || command -v valkey-cli)" -p "$port" "$@"; }
 is_member() { [[ $(ask cluster info) == cluster_state:* ]]; }
 is_gone() { ! ask ping; }

@@ -7,14 +7,7 @@ set -euo pipefail
 source "$(dirname -- "${BASH_SOURCE[0]}")/parts.sh"
 cd "$directory"
 
-# The cluster's bus has the server's port plus 10,000.
-port=$(python3 -c '
-import contextlib, random, socket
-while True:
-    port = random.randrange(12000, 22000)
-    with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)), socket.create_server(("127.0.0.1", port + 10000)):
-        break
-print(port)')
+port=$(free_cluster_port)
 export REDLOCK_NODES=redis+cluster://127.0.0.1:$port/locks REDLOCK_QUARANTINE=1s
 
 shows() { grep -qE -e "$1" <<<"$(query master "${@:2}")"; }

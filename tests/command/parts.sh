@@ -50,6 +50,17 @@ ends_with() {
     [[ $status -eq $1 ]] || fail "it ended with $status, not $1: $(tail -- "$directory"/*.out)"
 }
 
+# Prints a free port whose cluster bus, 10,000 above it, is free too.
+free_cluster_port() {
+    python3 -c '
+import contextlib, random, socket
+while True:
+    port = random.randrange(12000, 22000)
+    with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)), socket.create_server(("127.0.0.1", port + 10000)):
+        break
+print(port)'
+}
+
 # run_cases <function>...: runs each function, or only those listed in the variable $CASES.
 run_cases() {
     local case
