@@ -234,16 +234,15 @@ static void check(const redlock_options& options) {
             .inner = {.keeps_deadline = (options.flags & REDLOCK_KEEP_DEADLINE) != 0}};
 }
 
-/// The function of redlock_on_lost().
+/// The function of redlock_on_lost(). It may free its lock, and so this object. So it must not run before the
+/// callback is constructed.
 class LostCall {
    public:
     /// Returns false if there is one already.
     [[nodiscard]] bool set(std::stop_token lost, redlock_lost_fn function, void* context) {
-        // The function may free its lock, and so this object, before emplace() returns.
-        const auto callback = std::make_shared<Callback>();
-        if (is_set_.exchange(true)) return false;
-        callback_ = callback;
-        callback->emplace(std::move(lost), Bound{function, context});
+        if (State none = State::none; !state_.compare_exchange_strong(none, State::setting)) return false;
+        callback_.emplace(std::move(lost), Bound{this, function, context});
+        if (state_.exchange(State::set) == State::lost) function(context);
         return true;
     }
 
@@ -251,15 +250,19 @@ class LostCall {
     void abandon() noexcept { std::construct_at(&callback_); }
 
    private:
+    enum class State : std::uint8_t { none, setting, set, lost };
+
     struct Bound {
+        LostCall* call;
         redlock_lost_fn function;
         void* context;
-        void operator()() const { function(context); }
+        void operator()() const {
+            if (call->state_.exchange(State::lost) == State::set) function(context);
+        }
     };
-    using Callback = std::optional<std::stop_callback<Bound>>;
 
-    std::atomic<bool> is_set_{false};
-    std::shared_ptr<Callback> callback_;
+    std::atomic<State> state_{State::none};
+    std::optional<std::stop_callback<Bound>> callback_;
 };
 
 }}}  // namespace redlock::detail::c
