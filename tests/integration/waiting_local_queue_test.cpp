@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <atomic>
 #include <memory>
 #include <thread>
 
@@ -253,7 +254,12 @@ TEST(WaitingInLine, a_waiter_that_has_asked_no_node_gives_the_reason_of_the_node
 TEST(WaitingInLine, an_impatient_waiter_that_has_left_does_not_cut_the_attempts_of_others_short) {
     Cluster cluster{1};
     DelayProxy proxy{cluster.uris(), 0ms};
-    Redlock locks{proxy.uris(), {.quorum_timeout = 30s}};
+    std::atomic<int> timeouts{0};
+    const auto decide = [&](std::uint32_t, const Failure& last) {
+        timeouts += last == errc::unreachable ? 1 : 0;
+        return 1h;
+    };
+    Redlock locks{proxy.uris(), {.retry = {.decide = decide}, .quorum_timeout = 30s}};
     auto held = connect_to(cluster).try_lock("name", 1h).value();
     auto waiter = wait_in_thread(locks, "name", {.ttl = 1h, .wait = patience});
     ASSERT_TRUE(are_queued(cluster, "name", 1));
@@ -262,6 +268,7 @@ TEST(WaitingInLine, an_impatient_waiter_that_has_left_does_not_cut_the_attempts_
     EXPECT_TRUE(held.unlock());
     auto lock = waiter.get();
     EXPECT_TRUE(lock) << lock.error().message();
+    EXPECT_EQ(timeouts, 0);
 }
 
 }  // namespace
