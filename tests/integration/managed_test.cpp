@@ -172,7 +172,7 @@ TEST(Managed, a_probe_that_fails_is_no_success) {
                                            {"PEXPIRE", "error command_failed"},
                                            {"PUBLISH", "warning command_failed"}}) {
         const auto error_for = [&](const Request& request) {
-            return std::string{request[0] == command ? "ERR max daily request limit exceeded" : ""};
+            return std::string{request[0] == command ? "ERR Valkey is over its daily request limit" : ""};
         };
         const ManagedService service{server, {.error_for = error_for}};
         EXPECT_THAT(report_on(service.uri(), patient()),
