@@ -201,7 +201,8 @@ class UserLog {
 
 // ---- options and results ---------------------------------------------------------------------------------
 
-/// A caller's struct has at least the size of its first release. A far larger one is not a later release's.
+/// A caller's struct has at least the size of its first release, so keep that bound if you append a field. A
+/// far larger one is not a later release's.
 template <class Struct>
 [[nodiscard]] static bool is_size_of(std::size_t size) noexcept {
     return size >= sizeof(Struct) && size <= 4096;
@@ -234,15 +235,16 @@ static void check(const redlock_options& options) {
             .inner = {.keeps_deadline = (options.flags & REDLOCK_KEEP_DEADLINE) != 0}};
 }
 
-/// The function of redlock_on_lost(). It may free its lock, and so this object. So it must not run before the
-/// callback is constructed.
+/// The function of redlock_on_lost().
 class LostCall {
    public:
     /// Returns false if there is one already.
     [[nodiscard]] bool set(std::stop_token lost, redlock_lost_fn function, void* context) {
-        if (State none = State::none; !state_.compare_exchange_strong(none, State::setting)) return false;
-        callback_.emplace(std::move(lost), Bound{this, function, context});
-        if (state_.exchange(State::set) == State::lost) function(context);
+        // The function may free its lock, and so this object, before emplace() returns.
+        const auto callback = std::make_shared<Callback>();
+        if (is_set_.exchange(true)) return false;
+        callback_ = callback;
+        callback->emplace(std::move(lost), Bound{function, context});
         return true;
     }
 
@@ -250,19 +252,15 @@ class LostCall {
     void abandon() noexcept { std::construct_at(&callback_); }
 
    private:
-    enum class State : std::uint8_t { none, setting, set, lost };
-
     struct Bound {
-        LostCall* call;
         redlock_lost_fn function;
         void* context;
-        void operator()() const {
-            if (call->state_.exchange(State::lost) == State::set) function(context);
-        }
+        void operator()() const { function(context); }
     };
+    using Callback = std::optional<std::stop_callback<Bound>>;
 
-    std::atomic<State> state_{State::none};
-    std::optional<std::stop_callback<Bound>> callback_;
+    std::atomic<bool> is_set_{false};
+    std::shared_ptr<Callback> callback_;
 };
 
 }}}  // namespace redlock::detail::c

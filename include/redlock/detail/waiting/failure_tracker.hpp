@@ -4,9 +4,11 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -112,7 +114,17 @@ class FailureTracker {
    private:
     /// Another waiter's attempt is still open.
     [[nodiscard]] Failure unanswered() const {
-        Failure failure{errc::unreachable, describe(*waiter_.spec), engine_.nodes().silence_reports()};
+        Nodes& nodes = engine_.nodes();
+        std::vector<NodeReport> reports;
+        for (std::size_t i = 0; i < engine_.size(); ++i) {
+            const Node& node = nodes[i];
+            const bool is_late =
+                node.in_flight.has_waited(engine_.options().node_timeout, nodes.read_until());
+            const Vote vote = !node.is_up ? Vote::unreachable : is_late ? Vote::timeout : Vote::pending;
+            reports.push_back(
+                {std::string{engine_.transport().endpoint(i)}, vote, node.is_up ? "" : "not connected"});
+        }
+        Failure failure{errc::unreachable, describe(*waiter_.spec), std::move(reports)};
         failure.set_advice(joined({"another waiter of this process has no answer yet: ", if_late}));
         return failure;
     }
