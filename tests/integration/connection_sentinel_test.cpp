@@ -305,12 +305,14 @@ TEST(Sentinel, R25_a_release_is_sent_at_once_though_the_sentinels_are_hung) {
     Options options;
     options.restart_quarantine = 0ms;
     options.fencing = options.notify = options.ask_nodes = false;
+    options.watch_idle = false;   // so that only the release is counted
+    options.close_timeout = 0ms;  // or the destructor outlasts the query of the sentinels
     auto locks = std::make_unique<Redlock>(Endpoints{sentinel_uri({sentinel.place()})}, options);
     auto lock = locks->lock("name", {.ttl = 1h, .wait = patience});
     ASSERT_TRUE(lock) << lock.error().message();
     sentinel.say({.is_silent = true});
-    const std::size_t before = master.count("EVAL");
     std::this_thread::sleep_for(2100ms);  // a connection that is idle for this long must be confirmed
+    const std::size_t before = master.count("EVAL");
     {
         const Lock gone = *std::move(lock);
     }
