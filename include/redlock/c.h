@@ -85,7 +85,7 @@ typedef void (*redlock_log_fn)(void* context, int priority, const char* line);
  *   tls_verify      "no" accepts any certificate, so anybody on the network can pose as the server
  *   owner           the holder's name, which other clients see; by default host:pid
  *
- * docs/guide/production.md lists the others, and the variables that apply if a setting is missing. If
+ * docs/guide/connect.md lists the others, and the variables that apply if a setting is missing. If
  * `settings` is NULL, all come from variables such as REDLOCK_NODES. A NULL value counts as empty. An unknown
  * name is an error, and so is an empty or NULL part of the address.
  *
@@ -210,7 +210,7 @@ int redlock_detach(redlock_lock* lock, const char** text, redlock_error* error);
 
 /** Takes over a lock from redlock_detach(), in any process; since 1.1. A line end after `text` does no harm.
  * You then hold the lock for `ttl_ms`. If its key has more time left, it keeps that until you release the
- * lock or shorten it with redlock_extend().
+ * lock, even if you shorten the lock with redlock_extend().
  *
  * It blocks as one try does, whatever the two waits say. Like redlock_acquire(), it may wait out a
  * quarantine, unless you set `wait_unreachable_ms` or REDLOCK_KEEP_DEADLINE. Fails with REDLOCK_LOST if the

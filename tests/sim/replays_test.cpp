@@ -167,6 +167,11 @@ TEST(Replay, R80_a_reclaim_does_not_overtake_a_later_adopter) {
     replay({Family::plain, 4152}, Excuse::adopted_twice);
 }
 
+// A token was adopted twice, and the later adopter shortens its lock. Then the node begins a pause.
+TEST(Replay, R75_an_adopter_does_not_shorten_the_keys_of_another) {
+    replay({Family::readers, 1'704'538'186'216}, Excuse::adopted_twice);
+}
+
 // An attempt that has waited for a far arbiter must not make a near node seem to hang.
 TEST(Replay, R54_a_request_is_as_old_as_its_sending) {
     replay({Family::granting, 100'009}, "request_younger_than_round");

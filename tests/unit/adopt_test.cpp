@@ -285,6 +285,22 @@ TEST(Adopt, R75_without_fencing_a_late_shortening_does_not_cut_the_keys_of_the_a
     EXPECT_EQ(world.count_holding("name"), 3U);
 }
 
+// A queue has delivered the hand-over twice.
+TEST(Adopt, R75_a_shortening_does_not_cut_the_keys_of_another_adopter) {
+    World world{3};
+    auto locks = connected_to(world, Options{});
+    const Handoff handoff = locks.try_lock("name", 20s).value().detach();
+    const auto first = locks.adopt(handoff, {.ttl = 20s});
+    auto second = locks.adopt(handoff, {.ttl = 20s});
+    ASSERT_TRUE(first && second);
+    ASSERT_TRUE(second->extend(1s));
+    EXPECT_LE(second->remaining(), 1s);
+    world.let_arrive();
+    world.clock.advance(5s);
+    EXPECT_TRUE(first->owns_lock());
+    EXPECT_EQ(world.count_holding("name"), 3U);
+}
+
 TEST(Adopt, a_fencing_token_that_lua_cannot_count_is_refused) {
     World world{3};
     auto locks = connected_to(world, Options{});
