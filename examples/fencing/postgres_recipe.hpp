@@ -25,6 +25,19 @@ inline int run_sql(PGconn* db, std::string_view sql, const std::vector<const cha
     return PQntuples(result.get());
 }
 
+// If the wait for a synchronous replica is cancelled, COMMIT succeeds with a warning. The warning has no code
+// of its own and may be translated, so any warning makes this function throw.
+inline void commit(PGconn* db) {
+    run_sql(db, "SET LOCAL client_min_messages = warning");
+    std::string warnings;
+    const auto collect = [](void* all, const char* text) { *static_cast<std::string*>(all) += text; };
+    const PQnoticeProcessor usual = PQsetNoticeProcessor(db, collect, &warnings);
+    const std::unique_ptr<PGresult, decltype(&PQclear)> result{PQexec(db, "COMMIT"), PQclear};
+    PQsetNoticeProcessor(db, usual, nullptr);  // if you have set your own, pass its argument
+    if (PQresultStatus(result.get()) != PGRES_COMMAND_OK || !warnings.empty())
+        throw std::runtime_error{warnings + PQerrorMessage(db)};
+}
+
 // [recipe]
 // Calls work(), which reads and writes, in a transaction. Returns false if the token is late.
 bool write_fenced(PGconn* db, const std::string& resource, std::uint64_t token,
@@ -34,11 +47,13 @@ bool write_fenced(PGconn* db, const std::string& resource, std::uint64_t token,
     try {
         run_sql(db, "SET LOCAL idle_in_transaction_session_timeout = " + std::to_string(idle_limit.count()));
         run_sql(db, "SET LOCAL lock_timeout = " + std::to_string(2 * idle_limit.count()));
-        const bool is_admitted =
-            run_sql(db, redlock::postgres_fence, {resource.c_str(), digits.c_str()}) == 1;
-        if (is_admitted) work();
-        run_sql(db, is_admitted ? "COMMIT" : "ROLLBACK");
-        return is_admitted;
+        if (run_sql(db, redlock::postgres_fence, {resource.c_str(), digits.c_str()}) == 0) {
+            run_sql(db, "ROLLBACK");
+            return false;
+        }
+        work();
+        commit(db);
+        return true;
     } catch (...) {
         PQclear(PQexec(db, "ROLLBACK"));
         throw;

@@ -292,6 +292,29 @@ TEST_F(FencedPostgres, a_successor_gives_up_on_a_holder_without_a_limit) {
                 ::testing::ThrowsMessage<std::runtime_error>(::testing::HasSubstr("lock timeout")));
 }
 
+TEST_F(FencedPostgres, the_recipe_throws_if_its_wait_for_the_replica_is_cancelled) {
+    const PostgresServer primary;
+    PostgresSession admin{primary};
+    admin.run(postgres_fence_table);
+    admin.run("ALTER SYSTEM SET synchronous_standby_names = 'away'");
+    admin.run("SELECT pg_reload_conf()");
+    PostgresSession writer{primary};
+    const std::jthread canceller{[&](const std::stop_token& stop) {
+        static_cast<void>(eventually(patience, [&] {
+            admin.run("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'");
+            return stop.stop_requested();
+        }));
+    }};
+    // The server takes the new setting a moment later.
+    EXPECT_TRUE(eventually(patience, [&] {
+        try {
+            return !write_fenced(writer.get(), resource, 1, patience, [] {});
+        } catch (const std::runtime_error& error) {
+            return std::string_view{error.what()}.contains("synchronous replication");
+        }
+    }));
+}
+
 TEST_F(FencedPostgres, the_recipe_leaves_a_connection_as_it_was) {
     PostgresSession session{*server};
     session.run("SET idle_in_transaction_session_timeout = '1h'");
