@@ -41,7 +41,7 @@ void stand_by(const std::string& nodes, const std::string& address, const std::s
 std::string_view find_leader(redlock::Redlock& locks, std::string& address) {
     using enum redlock::Inspection::State;
     const redlock::Inspection seen = locks.inspect("example/leader").value();
-    if (seen.state == undecided) return "no quorum agrees";  // keep the last address
+    if (seen.state == undecided) return "Redis cannot tell";  // keep the last address
     address = seen.owner;
     if (seen.state == available) return "nobody leads";
     return address.empty() ? "the leader names no address" : "the leader has an address";

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// Redlock: mutual exclusion between processes over N independent Redis or Valkey masters (the nodes).
+// Redlock: mutual exclusion between processes over one or more independent Redis or Valkey masters (the
+// nodes). With several, "Redis" stands for a majority of them, the quorum.
 //
 // Construct one Redlock, and share it between your threads. It connects on first use. The code below needs
 // <iostream> and `using namespace std::chrono_literals;`.
 //
-//     redlock::Redlock locks{"redis://10.0.0.1,redis://10.0.0.2,redis://10.0.0.3"};
+//     redlock::Redlock locks{"redis://10.0.0.1"};
 //
-// try_lock() asks once, and succeeds if a majority of the nodes agrees. The lock is released at the end of
-// its scope, or expires after its ttl (time to live) if that comes first.
+// try_lock() asks once. The lock is released at the end of its scope, or expires after its ttl (time to live)
+// if that comes first.
 //
 //     if (auto lock = locks.try_lock("reports/daily", 5s)) std::cout << "ours for almost 5 s\n";
 //

@@ -27,7 +27,7 @@ warning_names_the_flag() {
 
 accepted_warning_is_a_note() {
     expect_output 0 check --accept replicated --accept not_durable
-    said '^OK: 1 of 1 .*; accepted not_durable, replicated$'
+    said '^OK: Redis can grant locks.*; accepted not_durable, replicated$'
     said '^note replicated: .* \(accepted\)$'
     said 'node1.sock: [A-Z][a-z]+ [0-9]'
     never_said '^warning|--accept'

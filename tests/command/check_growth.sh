@@ -51,7 +51,7 @@ cluster() {
     write_old_marks --key '{t}:redlock-epoch' node5
     expect 0 '' "${flags[@]}" run --ttl 1 '{t}job' true
     expect_json 0 "j['nodes'][0]['slot'] == 15891 and j['voters'] == 1" "${flags[@]}" check --json
-    expect 2 '^CRITICAL: 0 of 3 shards are OK; t-0: 0 of 1 nodes' "${flags[@]}" check --shards 3
+    expect 2 '^CRITICAL: 0 of 3 shards are OK; t-0: Redis cannot grant locks' "${flags[@]}" check --shards 3
     expect 2 ' of 10 shards are OK' "${flags[@]}" check --shards 010
     [[ $(ask 5 get '{t-2}:redlock-epoch') == [1-9]* ]] || fail 'the last shard was not checked'
     expect 3 'only a redis\+cluster:// URI has a tag' check --shards 3

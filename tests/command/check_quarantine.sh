@@ -27,7 +27,7 @@ run_waits_for_a_new_server_whatever_its_flags() {
         # shellcheck disable=SC2086  # several words
         expect 0 '^ran$' --quarantine 1s run $flags job echo ran
         (($(now_ms) - began >= 1000)) || fail "run $flags has not waited"
-        said 'does not vote: it is new, .* its quarantine lasts [0-9.]+ s more; .* set --quarantine 0$'
+        said 'grants no new lock: it is new, .* its quarantine lasts [0-9.]+ s more; .* set --quarantine 0$'
         never_said 'cannot lock|no lock can be granted'
     done
     expect 0 '' --quarantine 1s run -n job true
@@ -155,7 +155,7 @@ stock_server_is_ok() {
     server_options=()
     local -x REDLOCK_NODES=unix://$directory/stock.sock
     expect_output 0 check
-    said '^OK: 1 of 1 nodes can vote$'
+    said '^OK: Redis can grant locks$'
     said 'stock.sock: .*, quarantine 30.0 s$'
     said '^note unmarked: '
     never_said '^(warning|error)'

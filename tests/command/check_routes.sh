@@ -16,9 +16,9 @@ uses_node1() {
     "$old_mark" -s "$directory/node1.sock" -n "$2"
     on 1 -n "$2" set a "app1:1:$random" ex 600
     if [[ $1 == redis+sentinel:* && $(redis-cli -s "$directory/node1.sock" info server) =~ redis_version:6\.2\.[0-6][^0-9] ]]; then
-        as_user expect 1 '^WARNING: 1 of 1 nodes can vote.*scripts ignore min-replicas-to-write' "${flags[@]}" check
+        as_user expect 1 '^WARNING: Redis can grant locks.*scripts ignore min-replicas-to-write' "${flags[@]}" check
     else
-        as_user expect 0 '^OK: 1 of 1 nodes can vote' "${flags[@]}" check
+        as_user expect 0 '^OK: Redis can grant locks' "${flags[@]}" check
     fi
     as_user expect 0 '^a +held +app1:1' "${flags[@]}" list
     as_user expect 0 'a held by app1:1' "${flags[@]}" watch --count 1 a

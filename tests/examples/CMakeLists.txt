@@ -35,7 +35,7 @@ endforeach()
 redlock_example_test(examples.run check_run.sh $<TARGET_FILE:example_quickstart> $<TARGET_FILE:example_cron>)
 redlock_example_test(examples.build check_build.sh "${CMAKE_CXX_COMPILER}")
 
-# The README's program, with a line of work that check_copies.py can watch.
+# examples/production.cpp, with a line of work that check_copies.py can watch.
 if(REDLOCK_PYTHON3)
   add_custom_command(
     OUTPUT observed.cpp

@@ -5,7 +5,7 @@
   check_copies.py CASE OBSERVED EXAMPLES    runs a function of CASES. EXAMPLES is the folder of the built examples
   check_copies.py --write FILE              writes the source of OBSERVED
 
-OBSERVED is the README's program, with observed_work.hpp in place of its line of work. Set $REDIS_SERVER to use another
+OBSERVED is production.cpp, with observed_work.hpp in place of its line of work. Set $REDIS_SERVER to use another
 server binary.
 """
 
@@ -25,7 +25,7 @@ import time
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PATIENCE = 60  # all times are in seconds
-TTL = 10  # of the README's program
+TTL = 10  # of production.cpp
 QUARANTINE = 30  # the default
 NAME = "orders/42"
 
@@ -105,7 +105,7 @@ class Server(Process):
 
 
 class Copy(Process):
-    """A copy of the README's program."""
+    """A copy of production.cpp."""
 
     def pieces(self):
         """Returns its pieces of work. The end of an unfinished one is the present."""
@@ -122,7 +122,7 @@ class Copy(Process):
 
 
 class Fleet:
-    """The copies of the README's program on one server."""
+    """The copies of production.cpp on one server."""
 
     def __init__(self, program):
         self.program = program

@@ -59,4 +59,4 @@ await 'the client keeps an address although nobody leads' finds 'nobody leads' n
 start app3:80
 await 'the client does not find app3' talks_to app3:80
 kill -STOP "${pids[0]}" "${pids[1]}" # the servers a and b
-await 'the client drops its address without a quorum' finds 'no quorum agrees' app3:80
+await 'the client drops its address without a quorum' finds 'Redis cannot tell' app3:80

@@ -34,7 +34,7 @@ says unset ORDERS_STORE
 
 start old
 says old 'settled batch 1$'
-! grep -E 'append-only|does not vote' "$directory/old.log" || fail 'it warns of stock servers'
+! grep -E 'append-only|grants no new lock' "$directory/old.log" || fail 'it warns of stock servers'
 [[ $(query a GET orders/42) == *":${pid_of[old]}:"* ]] || fail 'the token does not name its owner'
 start idle
 await 'there is no standby' has_standbys 1

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Takes the place of the line "your work" in the README's program, for check_copies.py.
+// Takes the place of the line "your work" in examples/production.cpp, for check_copies.py.
 #pragma once
 
 #include <signal.h>

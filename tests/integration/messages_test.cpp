@@ -128,7 +128,7 @@ TEST_F(OneNodeMessages, about_a_hang_a_crash_and_a_quarantine) {
     suffer(locks, "Connection refused");
     server.restart();
     suffer(locks, "quarantined");
-    EXPECT_TRUE(said->gets("does not vote"));
+    EXPECT_TRUE(said->gets("grants no new lock"));
 }
 
 TEST_F(OneNodeMessages, about_a_server_that_is_full_or_busy_name_no_password) {

@@ -57,7 +57,7 @@ TEST(ReadmeErrors, The_table_has_the_names_and_the_texts_of_the_header) {
 
 TEST(ReadmeErrors, Every_vote_is_documented) {
     const std::string page = text_of_file(project_folder() / "docs" / "guide/errors.md");
-    const std::string votes = text_between(page, "A node's vote is one of", "\n\n");
+    const std::string votes = text_between(page, "A node's answer is one of", "\n\n");
     for (int i = 0; i <= static_cast<int>(Vote::quarantined); ++i) {
         const std::string name = "`" + std::string{to_string(static_cast<Vote>(i))} + "`";
         EXPECT_NE(votes.find(name), std::string::npos) << name;

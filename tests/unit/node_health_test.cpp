@@ -211,9 +211,9 @@ TEST_F(NodeLog, R78_a_restart_ends_with_its_quarantine) {
     world.resume(0);
     stall_for(500ms);
     work_for(11s);
-    EXPECT_THAT(warnings(),
-                ElementsAre(AllOf(HasSubstr("is down"), HasSubstr("fix: start the server")),
-                            HasSubstr("does not vote: it has restarted"), HasSubstr("quarantine is over")));
+    EXPECT_THAT(warnings(), ElementsAre(AllOf(HasSubstr("is down"), HasSubstr("fix: start the server")),
+                                        HasSubstr("grants no new lock: it has restarted"),
+                                        HasSubstr("quarantine is over")));
 }
 
 TEST_F(NodeLog, R78_a_release_is_a_warning_if_it_is_refused_but_not_if_it_is_slow) {

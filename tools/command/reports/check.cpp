@@ -122,6 +122,13 @@ bool bars_this_machine(const Finding& finding) {
     return finding.code == Finding::Code::clock_offset && finding.severity == Severity::error;
 }
 
+std::string count_in_words(std::size_t voters, std::size_t nodes) {
+    if (nodes == 1) return voters == 1 ? "Redis can grant locks" : "Redis cannot grant locks";
+    const std::size_t quorum = redlock::detail::quorum_of(nodes);
+    return joined({voters, " of ", nodes, " nodes can vote",
+                   voters < quorum ? joined({", but a lock needs ", quorum}) : ""});
+}
+
 Verdict verdict_on(redlock::Redlock& locks, const std::string& name, const Codes& codes) {
     Verdict verdict{locks.check(name).value()};
     auto& [report, voters, quorum, status, summary, accepted] = verdict;
@@ -133,10 +140,8 @@ Verdict verdict_on(redlock::Redlock& locks, const std::string& name, const Codes
     if (std::ranges::any_of(report.findings, bars_this_machine)) status = critical;
     const bool has_other_list =
         std::ranges::count(report.findings, Finding::Code::other_list, &Finding::code) > 0;
-    summary = joined({has_other_list ? "another list of nodes is in use; " : "", voters, " of ",
-                      report.nodes.size(), " nodes can vote",
-                      voters < quorum && quorum > 1 ? joined({", but a lock needs ", quorum}) : "",
-                      causes_in(report)});
+    summary = joined({has_other_list ? "another list of nodes is in use; " : "",
+                      count_in_words(voters, report.nodes.size()), causes_in(report)});
     for (const std::string& code : accepted)
         summary += (code == accepted.front() ? "; accepted " : ", ") + code;
     return verdict;

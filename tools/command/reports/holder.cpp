@@ -106,6 +106,7 @@ std::string summary_of(const Inspection& seen) {
         const auto votes = [](const auto& node) { return node.report.vote == redlock::Vote::granted; };
         const auto voters = static_cast<std::size_t>(std::ranges::count_if(seen.nodes, votes));
         if (voters > seen.nodes.size() / 2) return "undecided: no quorum of the nodes agrees";
+        if (seen.nodes.size() == 1) return "undecided: Redis cannot grant locks";
         return joined({"undecided: ", only(voters, seen.nodes.size()), " can vote"});
     }
     std::string text = "held by " + holder_of(seen);

@@ -205,7 +205,8 @@ class LogObserver : public Observer {
             case Health::down: return {" is down: ", " is up again"};
             case Health::hung: return {" hangs: ", " answers again"};
             case Health::refusing: return {" refuses: ", " accepts requests again"};
-            case Health::quarantined: return {" does not vote: ", " is up and votes: its quarantine is over"};
+            case Health::quarantined:
+                return {" grants no new lock: ", " grants locks: its quarantine is over"};
         }
         return {"", " is up"};
     }

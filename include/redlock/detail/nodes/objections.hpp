@@ -50,7 +50,7 @@ namespace redlock { inline namespace REDLOCK_ABI { namespace detail {
         return joined({"change ", names.meta_prefix, " in all clients"});
     if (!is_missing_right(quarantine.error)) {
         return joined({"another service (docs/operate/managed.md); if you set ", names.no_quarantine,
-                       ", it votes, and may grant a forgotten lock to a second client"});
+                       ", it works, but may grant a forgotten lock to a second client"});
     }
     if (quarantine.reason == Reason::no_info) return "ACL SETUSER <user> +info";
     return joined({"ACL SETUSER <user> +info +eval +time +get +set ~", quarantine.key});
