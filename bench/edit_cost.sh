@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Measures how long a user waits after an edit of the README's program for production, with redlock::compiled and
+# Measures how long a user waits after an edit of examples/production.cpp, with redlock::compiled and
 # with redlock::redlock. It installs only the headers, from the release archive of the current commit.
 #
 #   bench/edit_cost.sh [BUILD_TYPE [RUNS]]    by default Release, and three runs; $CXX chooses the compiler

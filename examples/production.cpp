@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The README's program for production. Of all its copies, one works and the others stand by:
+// The service of docs/guide/production.md. Of all its copies, one works and the others stand by:
 //
 //   REDLOCK_NODES=URI,URI,... production
 

@@ -96,5 +96,5 @@ jobs:
       - run: |
           redis-server --bind 127.0.0.1 --save '' --daemonize yes
           until redis-cli ping; do sleep 0.1; done
-          REDLOCK_QUARANTINE=0 build/examples/hello
+          REDLOCK_NODES=redis://127.0.0.1:6379 REDLOCK_QUARANTINE=0 build/examples/hello
         timeout-minutes: 1

@@ -26,9 +26,9 @@ NOT_CALLED = re.compile(r"Async::Async$|Endpoints::Item|Failure::(set_|add_)|Loc
                         r"|LeaseClock::time_point::(reading|time_point)|Task::(take|operator co_await)|Token::Token"
                         r"|hiredis::FreeReply|cxx11::(Error|Holder|Result|Setting)::"
                         r"|Options::defaults|Result::Base|make_error_code|testing::Node::Node")
+EVENTS = re.compile(r"Observer::on_|\w*Event\b")  # events.md has these, which manual.py checks
 # The next release removes these, so the manual must not show them.
-SECOND_SPELLINGS = {"production_options", "Endpoints::all_of", "Endpoint::seeds", "Observer::on_node_up",
-                    "Observer::on_node_down", "Observer::on_patience_grown"}
+SECOND_SPELLINGS = {"production_options", "Endpoints::all_of", "Endpoint::seeds"}
 NOT_INCLUDED = {"fence_errors.hpp"}
 
 COMMENT_OR_LITERAL = re.compile(r"""//[^\n]*|/\*.*?\*/|R"(\w*)\(.*?\)\1"|"(\\.|[^"\\])*"|(?<!\w)'(\\.|[^'\\])+'""",
@@ -122,7 +122,7 @@ def public_names(headers):
                 path = ["Result" if name == "ResultBase" else name for name in path]
                 if outermost == "redlock" and INTERNAL.isdisjoint(path) and not NOT_CALLED.match("::".join(path)):
                     names.setdefault("::".join(path), set()).add(header)
-    return {name: headers for name, headers in names.items() if name not in SECOND_SPELLINGS}
+    return {name: headers for name, headers in names.items() if name not in SECOND_SPELLINGS and not EVENTS.match(name)}
 
 
 def names_in_rows(text):

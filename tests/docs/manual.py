@@ -2,11 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks the manual, which is the README and the pages outside docs/internals.
 
-- The README is short, and the index lists every page. So does the index of the internals.
-- The README's program for production is short.
+- The manual and the README are short, and the index lists every page. So does the index of the internals.
+- The program of a service is short.
+- The pages for a user of one server speak of no quorum and no vote.
 - A page outside the reference is short, starts with an example and ends with its limits.
 - No page names a commit, a seed, a rule or a test.
-- Only the page on upgrading says since when something exists.
+- No page says since when something exists.
 - The reference has every option, finding and event of the headers, and the page on monitoring has every alert.
 - The manual says once that the plain constructor reads no variable.
 - A paragraph that says that no call throws names Mutex, whose lock() does.
@@ -22,20 +23,22 @@ import check
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 README_WORDS_MAX = 1300
 PAGE_WORDS_MAX = 1200
+MANUAL_WORDS_MAX = 42000
 CONTRIBUTING_LINES_MAX = 60
 PROGRAM_LINES_MAX = 20
 INDEX = "docs/README.md"
 INTERNALS_INDEX = "docs/internals/README.md"
-UPGRADING = "docs/reference/upgrading.md"
+SERVICE_PAGE = "docs/guide/production.md"
+FOR_ONE_SERVER = re.compile(r"README.md|docs/(start|guide)/|docs/operate/(one-redis|quarantine|jobs|access|timeouts)[.]")
 ALERTS, ALERTS_PAGE = "examples/metrics/rules.yml", "docs/operate/monitoring.md"
-VARIABLES_PAGE = "docs/guide/production.md"
+VARIABLES_PAGE = "docs/guide/connect.md"
 READS_NO_VARIABLE = re.compile(r"constructor[^.]*\sreads\s+(no\s+variable|none)")
 
 DEVELOPERS_ONLY = re.compile(r"\b(?=\d*[a-f])(?=[a-f]*\d)[0-9a-f]{7}\b|--seed \d|\bR\d+\b|\b[A-Z]\w+\.\w+(?:_\w+){3,}")
 
 # page, header, the start of the declaration, and the pattern of the names in it
 FIELD = r"^    [^/\n]*[\w>] (\w+)(?:\{.*\}| = .*);$"
-INTERNAL_FIELDS = {"made_by", "inner", "has_environment"}
+INTERNAL_FIELDS = {"made_by", "inner", "has_environment", "wording"}
 LISTS = (
     ("options.md", "options.hpp", "struct Options {", FIELD),
     ("options.md", "options.hpp", "struct LockOptions {", FIELD),
@@ -76,12 +79,13 @@ def wrong_form(path, text):
 def wrong_pages(texts):
     readme, pages = texts["README.md"], pages_of(texts)
     yield from too_long("README.md", readme, README_WORDS_MAX)
+    yield from too_long("the manual", " ".join([readme, *pages.values()]), MANUAL_WORDS_MAX)
     if len(texts["CONTRIBUTING.md"].splitlines()) > CONTRIBUTING_LINES_MAX:
         yield f"CONTRIBUTING.md has more than {CONTRIBUTING_LINES_MAX} lines"
     for path, text in pages.items():
         if f"]({path.removeprefix('docs/')})" not in texts[INDEX]:
             yield f"{path} is not in the index"
-        if path != UPGRADING and re.search(r"(since|before|version)\s+0\.\d", text, re.IGNORECASE):
+        if re.search(r"(since|before|version)\s+0\.\d", text, re.IGNORECASE):
             yield f"{path} speaks of an earlier release"
         if not path.startswith("docs/reference/"):
             yield from wrong_form(path, text)
@@ -97,11 +101,18 @@ def unlisted_internals(texts):
 
 
 def long_program(texts):
-    found = re.search(r"^<!-- examples/production.cpp .*?```cpp\n(.*?)^```", texts["README.md"], re.M | re.DOTALL)
+    found = re.search(r"^<!-- examples/production.cpp .*?```cpp\n(.*?)^```", texts[SERVICE_PAGE], re.M | re.DOTALL)
     if not found:
-        yield "README.md has no program for production"
+        yield f"{SERVICE_PAGE} has no program"
     elif len(found[1].splitlines()) > PROGRAM_LINES_MAX:
-        yield f"the README's program for production has more than {PROGRAM_LINES_MAX} lines"
+        yield f"the program of {SERVICE_PAGE} has more than {PROGRAM_LINES_MAX} lines"
+
+
+def early_votes(texts):
+    for path, text in {"README.md": texts["README.md"], **pages_of(texts)}.items():
+        if FOR_ONE_SERVER.match(path):
+            for word in re.findall(r'(?<!")\b(?:quorums?|vot(?:es?|ing)|majority)\b', text, re.IGNORECASE):
+                yield f"{path} is for a user of one server, but says '{word}'"
 
 
 def false_promises(texts):
@@ -146,7 +157,8 @@ def missing_pages(texts):
 
 def problems_of(texts):
     return [*wrong_pages(texts), *missing_names(texts), *missing_alerts(texts), *misplaced_variables(texts),
-            *missing_pages(texts), *unlisted_internals(texts), *long_program(texts), *false_promises(texts)]
+            *missing_pages(texts), *unlisted_internals(texts), *long_program(texts), *false_promises(texts),
+            *early_votes(texts)]
 
 
 if __name__ == "__main__":

@@ -18,11 +18,15 @@ class Notices(unittest.TestCase):
     def test_too_many_words(self):
         self.notices("more than 1200", PAGE, "## Limits", "word " * 1200 + "\n## Limits")
         self.notices("more than 1300", "README.md", "## Limits", "word " * 1300)
+        self.notices("more than 42000", "docs/reference/api.md", "# API", "word " * 42000)
         self.notices("more than 60 lines", "CONTRIBUTING.md", "\n", "\n\n")
 
     def test_a_long_program(self):
-        self.notices("more than 20 lines", "README.md", "int main() try {", "\n" * 20 + "int main() try {")
-        self.notices("has no program", "README.md", "<!-- examples/production.cpp", "<!-- examples/other.cpp")
+        self.notices("more than 20 lines", manual.SERVICE_PAGE, "int main() try {", "\n" * 20 + "int main() try {")
+        self.notices("has no program", manual.SERVICE_PAGE, "<!-- examples/production.cpp", "<!-- examples/other.cpp")
+
+    def test_a_quorum_on_a_page_for_one_server(self):
+        self.notices("but says 'quorum'", PAGE, "## Limits", "A quorum decides.\n## Limits")
 
     def test_a_false_promise(self):
         self.notices("but Mutex::lock() does", PAGE, "## Limits", "No call throws because of the network.\n\n## Limits")
@@ -55,7 +59,7 @@ class Notices(unittest.TestCase):
     def test_who_reads_the_variables_is_not_said_exactly_once(self):
         for path in PAGE, "README.md", manual.VARIABLES_PAGE:
             self.notices(f"{path} repeats which", path, "## Limits", "The plain constructor reads none.\n## Limits")
-        self.notices("production.md does not say", manual.VARIABLES_PAGE, "reads no variable", "is short")
+        self.notices("connect.md does not say", manual.VARIABLES_PAGE, "reads no variable", "is short")
 
     def test_a_path_that_leads_nowhere(self):
         self.notices("there is no docs/gone.md", "tools/command/redlock.1", "docs/reference/command.md", "docs/gone.md")

@@ -27,7 +27,7 @@ if release_name "${1:-}" >/dev/null; then debian=$1 && shift; fi
 # readme_commands <heading>: prints the section's block of commands, for a root that has no sudo and no terminal.
 readme_commands() {
     echo 'set -ex; export DEBIAN_FRONTEND=noninteractive'
-    sed -n "/^## $1/,\$p" README.md | sed -n '/^sudo /,/^```/p' | sed '/^```/,$d; s/sudo //g; s/apt-get install/& -qy/; s/ && /; /g'
+    sed -n "/^#* $1/,\$p" README.md | sed -n '/^sudo /,/^```/p' | sed '/^```/,$d; s/sudo //g; s/apt-get install/& -qy/; s/ && /; /g'
 }
 
 declare -A commands=(
@@ -97,9 +97,7 @@ check_examples() {
 check_readme() {
     local port
     port=$(python3 -c 'import socket; print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])')
-    sed "s/:6379/:$port/" examples/hello.cpp >"$folder/root/redlock/app.cpp"
-    in_root "$folder/root" bash -c "cd /redlock; export REDLOCK_QUARANTINE=0
-        $(readme_commands 'Your first lock' | sed "s/^redis-server/& --port $port/")"
+    in_root "$folder/root" bash -c "cd /redlock; $(readme_commands 'Redlock for' | sed "s/6399/$port/")"
     in_root "$folder/root" bash -c "cd /redlock; $(readme_commands Install)"
     in_root "$folder/root" /usr/local/bin/redlock --version
 }
