@@ -172,6 +172,17 @@ TEST(Replay, R75_an_adopter_does_not_shorten_the_keys_of_another) {
     replay({Family::readers, 1'704'538'186'216}, Excuse::adopted_twice);
 }
 
+// The later adopter's lease expires, so its detach() releases the keys.
+TEST(Replay, R80_a_failed_hand_over_of_a_later_adopter_is_a_release) {
+    replay({Family::native, 3'572'528'020'952}, Excuse::adopted_twice);
+}
+
+// The lease ends during a reclaim, and the last noes come after the verdict of its round.
+TEST(Replay, R11_late_noes_end_a_lease_that_expires_during_a_reclaim) {
+    const Totals totals = run_many({Family::moving, 4'067'004'487'216, Depth::streams}, 1);
+    EXPECT_FALSE(totals.failure) << story_of(totals);
+}
+
 // An attempt that has waited for a far arbiter must not make a near node seem to hang.
 TEST(Replay, R54_a_request_is_as_old_as_its_sending) {
     replay({Family::granting, 100'009}, "request_younger_than_round");

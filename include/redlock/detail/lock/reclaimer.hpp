@@ -42,7 +42,7 @@ class Reclaimer {
         using namespace std::chrono_literals;
         const TimePoint began = scheduler_.now();
         Restore last = Restore::answered;
-        const auto is_lost = [&] { return round->tally.is_denied() && last != Restore::unanswered; };
+        const auto is_lost = [&] { return round->is_denied() && last != Restore::unanswered; };
         for (int tries = 0; may_help(*round); ++tries) {
             if (tries >= 3 && has_passed(began + 500ms, scheduler_.now())) co_return is_lost();
             // On slow nodes each try would time out. The caller keeps this round open instead (R76).
@@ -51,7 +51,7 @@ class Reclaimer {
             if (tries > 0) co_await scheduler_.sleep_until(scheduler_.now() + 1ms * (1 << tries), call);
             last = co_await restore(lease, *round, call);
             if (last == Restore::lifted) last = co_await restore(lease, *round, call);
-            if (!lease.may_restore(scheduler_.now())) co_return round->tally.is_denied();
+            if (!lease.may_restore(scheduler_.now())) co_return round->is_denied();
             round = ask();
             co_await scheduler_.verdict_of(round, call);
         }
