@@ -236,7 +236,8 @@ typedef struct redlock_holder {
  * `size`. Blocks as one try does. Fails with REDLOCK_UNREACHABLE if the servers cannot tell: they are down,
  * they disagree, or they have no key and a quarantine has begun. After such a failure, *holder is all zeros.
  *
- * If a server has just lost its data, a held lock may seem free until its holder has put it back. */
+ * If a server has lost its data before this client's first call, a held lock may seem free until its holder
+ * has put it back. */
 int redlock_inspect(redlock_client* client, const char* name, redlock_holder* holder, size_t size,
                     redlock_error* error);
 

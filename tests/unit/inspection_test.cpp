@@ -60,6 +60,22 @@ TEST(Inspection, R25_a_quarantined_node_does_not_count_as_available) {
     EXPECT_TRUE(got(locks.try_lock("name", 10s)));
 }
 
+// A follower never locks, so it writes no mark that would begin a pause.
+TEST(Inspection, R25_a_held_lock_is_not_available_right_after_a_flush) {
+    for (const bool has_locked : {true, false}) {
+        World world{1};
+        auto holder = connect_to(world, Options{});
+        const auto lock = holder.try_lock("name", 10s);
+        auto follower = connect_to(world, Options{});
+        if (has_locked) static_cast<void>(follower.try_lock("other", 10s).value());
+        ASSERT_EQ(follower.inspect("name").value().state, State::held);
+        world.flush(0);
+        EXPECT_EQ(follower.inspect("name").value().state, State::undecided) << has_locked;
+        world.clock.advance(2s);
+        EXPECT_EQ(follower.inspect("name").value().state, State::undecided) << has_locked;
+    }
+}
+
 TEST(Inspecting, Needs_no_ttl_above_the_drift) {
     Options options = plain_options();
     options.drift_floor = 12s;

@@ -39,10 +39,11 @@ inline void Node::take_reply(const Reply& reply) {
         {reply.kind, std::string{reply.kind == Reply::Kind::error ? reply.text : ""}, std::move(answer)});
 }
 
-/// The no to an extension waits too, because the witness says whether a reclaim may help.
+/// The no to an extension waits too, because the witness says whether a reclaim may help. So does a peek.
 inline bool Node::must_hold(const Round& round, const Ballot& answer) const {
     if (!held_.empty()) return true;
-    return is_witnessed(round) && (answer.vote != Vote::granted || awaits_witness(round));
+    const bool is_peek = round.command.kind() == Command::Kind::peek;
+    return is_witnessed(round) && (answer.vote != Vote::granted || is_peek || awaits_witness(round));
 }
 
 /// Once the witness is whole, completes the replies that have waited for it.
@@ -170,8 +171,9 @@ inline void Node::discount(const Round& round, Ballot& answer) const {
     const bool is_yes = answer.vote == Vote::granted;
     const bool has_no_key = is_yes && round.command.kind() == Command::Kind::peek && answer.text.empty();
     const bool is_denial = answer.vote == Vote::denied && round.stamp.proof == Proof::acquire;
-    if (const auto reason = has_no_key || is_denial ? quarantine() : std::nullopt;
-        reason && (has_no_key || reason->is_pause())) {
+    auto reason = has_no_key || is_denial ? quarantine() : std::nullopt;
+    if (has_no_key && !reason) reason = eligibility().coming_pause();
+    if (reason && (has_no_key || reason->is_pause())) {
         answer.vote = Vote::quarantined;
         answer.text = describe(*reason);
     }
