@@ -26,14 +26,17 @@ inline int run_sql(PGconn* db, std::string_view sql, const std::vector<const cha
 }
 
 // If the wait for a synchronous replica is cancelled, COMMIT succeeds with a warning. The warning has no code
-// of its own and may be translated, so any warning makes this function throw.
+// of its own and may be translated, so any warning makes this function throw. If it throws, the transaction
+// may have committed.
 inline void commit(PGconn* db) {
     run_sql(db, "SET LOCAL client_min_messages = warning");
     std::string warnings;
-    const auto collect = [](void* all, const char* text) { *static_cast<std::string*>(all) += text; };
-    const PQnoticeProcessor usual = PQsetNoticeProcessor(db, collect, &warnings);
+    const auto collect = [](void* all, const PGresult* notice) {
+        *static_cast<std::string*>(all) += PQresultErrorMessage(notice);
+    };
+    const PQnoticeReceiver usual = PQsetNoticeReceiver(db, collect, &warnings);
     const std::unique_ptr<PGresult, decltype(&PQclear)> result{PQexec(db, "COMMIT"), PQclear};
-    PQsetNoticeProcessor(db, usual, nullptr);  // if you have set your own, pass its argument
+    PQsetNoticeReceiver(db, usual, nullptr);  // if you have set your own, pass its argument
     if (PQresultStatus(result.get()) != PGRES_COMMAND_OK || !warnings.empty())
         throw std::runtime_error{warnings + PQerrorMessage(db)};
 }

@@ -62,10 +62,12 @@ class Transaction {
         // If that wait is cancelled, the server reports success, with a warning. The warning has no code of
         // its own and may be translated, so any warning counts.
         std::string warnings;
-        const auto collect = [](void* all, const char* text) { *static_cast<std::string*>(all) += text; };
-        const PQnoticeProcessor usual = PQsetNoticeProcessor(db_, collect, &warnings);
+        const auto collect = [](void* all, const PGresult* notice) {
+            *static_cast<std::string*>(all) += PQresultErrorMessage(notice);
+        };
+        const PQnoticeReceiver usual = PQsetNoticeReceiver(db_, collect, &warnings);
         const Rows result{PQexec(db_, "COMMIT"), PQclear};
-        PQsetNoticeProcessor(db_, usual, nullptr);  // if you have set your own, pass its argument
+        PQsetNoticeReceiver(db_, usual, nullptr);  // if you have set your own, pass its argument
 
         const bool is_committed = PQresultStatus(result.get()) == PGRES_COMMAND_OK;
         if (is_committed && warnings.empty()) return;

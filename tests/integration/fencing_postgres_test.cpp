@@ -299,6 +299,7 @@ TEST_F(FencedPostgres, the_recipe_throws_if_its_wait_for_the_replica_is_cancelle
     admin.run("ALTER SYSTEM SET synchronous_standby_names = 'away'");
     admin.run("SELECT pg_reload_conf()");
     PostgresSession writer{primary};
+    PQsetNoticeReceiver(writer.get(), [](void*, const PGresult*) {}, nullptr);  // the application's own
     const std::jthread canceller{[&](const std::stop_token& stop) {
         static_cast<void>(eventually(patience, [&] {
             admin.run("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'");
