@@ -65,7 +65,7 @@ int fail(const CLI::App& app, const std::vector<std::string>& words, const std::
 }
 
 int parse_and_do(int argc, char** argv) {
-    CLI::App app{"Locks over independent Redis nodes, by the Redlock algorithm"};
+    CLI::App app{"Locks on one or several Redis servers, for shells, cron jobs and operators"};
     app.name("redlock");
     app.set_version_flag("--version", "redlock " REDLOCK_VERSION);
     app.require_subcommand(1);

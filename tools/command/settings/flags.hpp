@@ -98,7 +98,7 @@ inline void add_sources(CLI::App& app, redlock::detail::settings::Sources& sourc
 inline void add_settings(CLI::App& app, Settings& all) {
     add_sources(app, all.sources);
     app.add_option("--node-timeout", all.node_timeout_s,
-                   "the least time that a node gets to answer (50ms); a quorum gets 1s")
+                   "the least time that a node gets to answer (50ms); a call waits up to 1s")
         ->transform(time_in_seconds)
         ->type_name("TIME");
     app.add_option("--connect-timeout", all.connect_timeout_s,

@@ -156,7 +156,8 @@ class LogObserver : public Observer {
     }
     void on_misuse(const MisuseEvent& event) override { write(Level::warning, {event.detail}); }
     void on_node_unsafe(const UnsafeNodeEvent& event) override {
-        write(Level::warning, {event.endpoint, " may grant a lock twice: ", event.detail});
+        write(Level::warning, {"with the quarantine off, which is fine for tests, ", event.endpoint,
+                               " may grant a lock twice: ", event.detail});
     }
     void on_clock_jumped(const ClockJumpedEvent& event) override {
         write(Level::warning, {event.endpoint, ": ", event.detail,
