@@ -168,7 +168,7 @@ has_our_clang_tidy() {
 }
 
 leg_tidy() {
-    local passed=fc3a326c # a commit that CI has passed; if this part grows slow, name a later one
+    local passed=4538cc29 # a commit that CI has passed; if this part grows slow, name a later one
     has_our_clang_tidy || return 0
     configure dev-clang
     { own_sources examples && new_tests; } | xargs -0 tests/tidy.py --quick "--since=$passed" build/dev-clang
