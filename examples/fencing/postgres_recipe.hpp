@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <iostream>
 #include <memory>
 #include <stdexcept>
 #include <string>
@@ -28,15 +29,19 @@ inline int run_sql(PGconn* db, std::string_view sql, const std::vector<const cha
 // If the wait for a synchronous replica is cancelled, COMMIT succeeds with a warning. The warning has no code
 // of its own and may be translated, so any warning makes this function throw. If it throws, the transaction
 // may have committed.
+//
+// libpq cannot restore a notice receiver's argument. So later notices go to stderr, until you set yours
+// again.
 inline void commit(PGconn* db) {
     run_sql(db, "SET LOCAL client_min_messages = warning");
     std::string warnings;
     const auto collect = [](void* all, const PGresult* notice) {
         *static_cast<std::string*>(all) += PQresultErrorMessage(notice);
     };
-    const PQnoticeReceiver usual = PQsetNoticeReceiver(db, collect, &warnings);
+    const auto print = [](void*, const PGresult* notice) { std::cerr << PQresultErrorMessage(notice); };
+    PQsetNoticeReceiver(db, collect, &warnings);
     const std::unique_ptr<PGresult, decltype(&PQclear)> result{PQexec(db, "COMMIT"), PQclear};
-    PQsetNoticeReceiver(db, usual, nullptr);  // if you have set your own, pass its argument
+    PQsetNoticeReceiver(db, print, nullptr);
     if (PQresultStatus(result.get()) != PGRES_COMMAND_OK || !warnings.empty())
         throw std::runtime_error{warnings + PQerrorMessage(db)};
 }

@@ -8,6 +8,7 @@
 #include <array>
 #include <concepts>
 #include <cstdint>
+#include <iostream>
 #include <memory>
 #include <optional>
 #include <stdexcept>
@@ -56,7 +57,8 @@ class Transaction {
     }
 
     /// If the transaction has written anything, even what it has rolled back to a savepoint, this waits until
-    /// the synchronous replica has this commit and all earlier ones.
+    /// the synchronous replica has this commit and all earlier ones. It replaces the connection's notice
+    /// receiver, because libpq cannot restore that function's argument.
     void commit() {
         is_open_ = false;
         // If that wait is cancelled, the server reports success, with a warning. The warning has no code of
@@ -65,9 +67,10 @@ class Transaction {
         const auto collect = [](void* all, const PGresult* notice) {
             *static_cast<std::string*>(all) += PQresultErrorMessage(notice);
         };
-        const PQnoticeReceiver usual = PQsetNoticeReceiver(db_, collect, &warnings);
+        const auto print = [](void*, const PGresult* notice) { std::cerr << PQresultErrorMessage(notice); };
+        PQsetNoticeReceiver(db_, collect, &warnings);
         const Rows result{PQexec(db_, "COMMIT"), PQclear};
-        PQsetNoticeReceiver(db_, usual, nullptr);  // if you have set your own, pass its argument
+        PQsetNoticeReceiver(db_, print, nullptr);
 
         const bool is_committed = PQresultStatus(result.get()) == PGRES_COMMAND_OK;
         if (is_committed && warnings.empty()) return;

@@ -316,6 +316,15 @@ TEST_F(FencedPostgres, the_recipe_throws_if_its_wait_for_the_replica_is_cancelle
     }));
 }
 
+TEST_F(FencedPostgres, the_recipe_never_calls_a_notice_receiver_without_its_argument) {
+    PostgresSession session{*server};
+    int argument = 0;
+    PQsetNoticeReceiver(
+        session.get(), [](void* own, const PGresult*) { EXPECT_NE(own, nullptr); }, &argument);
+    EXPECT_TRUE(write_fenced(session.get(), resource, 1, patience, [] {}));
+    session.run("DO $$ BEGIN RAISE WARNING 'after the commit'; END $$");
+}
+
 TEST_F(FencedPostgres, the_recipe_leaves_a_connection_as_it_was) {
     PostgresSession session{*server};
     session.run("SET idle_in_transaction_session_timeout = '1h'");
