@@ -220,6 +220,9 @@ class ContendersTransport : public hiredis::Transport {
 
 // ---- the contest ----------------------------------------------------------------------------------
 
+// With -O3, g++ 16 takes a temporary Options for uninitialized.
+const Options defaults;
+
 struct Setting {
     std::size_t processes = 8;
     std::size_t threads = 1;  // per process
@@ -229,7 +232,7 @@ struct Setting {
     std::chrono::microseconds hold{1000};
     std::chrono::microseconds spread{0};
     std::chrono::microseconds rest{0};
-    std::chrono::milliseconds pass_limit = Options{}.pass_limit;
+    std::chrono::milliseconds pass_limit = defaults.pass_limit;
     bool is_resource_of_each = false;
     bool is_mixed = false;
     bool are_counters_skewed = false;  // the nodes' fencing counters are driven apart again and again
@@ -522,7 +525,7 @@ void idle(benchmark::State& state) {
 // Two processes with eight threads each, with and without passing the lock on between threads.
 void crowds(benchmark::State& state) {
     Setting setting{.processes = 2, .threads = 8, .fencing = true, .hold = 0us, .window = 4 * window()};
-    for (const auto limit : {Options{}.pass_limit, 0ms}) {
+    for (const auto limit : {defaults.pass_limit, 0ms}) {
         setting.pass_limit = limit;
         const auto outcome = Contest::run(setting);
         const std::string name = limit > 0ms ? "passing" : "asking";
