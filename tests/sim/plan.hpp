@@ -397,8 +397,11 @@ struct Plan {
         return (quarantine() + (wiring.has_cluster() ? detail::least_failover_margin : milliseconds{0})) * 9 /
                8;
     }
-    /// Stale data that returns with the same mark is unsafe. So is a loss without a quarantine.
+    /// Stale data that returns with the same mark is unsafe. So is a loss without a quarantine. A restart
+    /// resets the count of evictions, so it hides one on a server without a run ID.
     [[nodiscard]] bool is_safe_from(const Fault& fault) const noexcept {
+        if (hides_run_ids && fault.kind == Fault::Kind::evict && has(Fault::Kind::crash_keep)) return false;
+        if (hides_run_ids && fault.kind == Fault::Kind::crash_keep && has(Fault::Kind::evict)) return false;
         const bool keeps_mark = fault.kind != Fault::Kind::crash_lose && fault.kind != Fault::Kind::evict;
         return !fault.loses_data() || (has_quarantine() && !(hides_run_ids && keeps_mark));
     }

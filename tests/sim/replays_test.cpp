@@ -183,6 +183,15 @@ TEST(Replay, R11_late_noes_end_a_lease_that_expires_during_a_reclaim) {
     EXPECT_FALSE(totals.failure) << story_of(totals);
 }
 
+// A node evicts a held key, and its restart resets the count of evictions. Only the run ID shows the loss.
+TEST(Replay, R43_a_restart_does_not_hide_an_eviction) {
+    const Schedule schedule{Family::plain, 1'970'171'005'950, Depth::streams};
+    const Plan plan = plan_of(schedule);
+    ASSERT_TRUE(plan.has(Fault::Kind::evict) && plan.has(Fault::Kind::crash_keep));
+    const Totals totals = run_many(schedule, 1);
+    EXPECT_FALSE(totals.failure) << story_of(totals);
+}
+
 // An attempt that has waited for a far arbiter must not make a near node seem to hang.
 TEST(Replay, R54_a_request_is_as_old_as_its_sending) {
     replay({Family::granting, 100'009}, "request_younger_than_round");
