@@ -192,6 +192,12 @@ TEST(Replay, R43_a_restart_does_not_hide_an_eviction) {
     EXPECT_FALSE(totals.failure) << story_of(totals);
 }
 
+// A call meets a pause while the votes on the client's first attempt are still on their way.
+TEST(Replay, R81_a_client_is_new_until_a_quorum_has_voted) {
+    const Totals totals = run_many({Family::readers, 430'062'870'401, Depth::streams}, 1);
+    EXPECT_FALSE(totals.failure) << story_of(totals);
+}
+
 // An attempt that has waited for a far arbiter must not make a near node seem to hang.
 TEST(Replay, R54_a_request_is_as_old_as_its_sending) {
     replay({Family::granting, 100'009}, "request_younger_than_round");
