@@ -15,6 +15,7 @@ enum class Excuse : std::uint8_t {
     abandoned,
     client_crashed,
     old_data,
+    evicted_reading,
     clock_set_back,
     repeated_request,
     late_request,
@@ -38,15 +39,33 @@ enum class Excuse : std::uint8_t {
     broken_on_purpose,
 };
 
-inline constexpr auto excuse_names = std::to_array<std::string_view>(
-    {"abandoned",        "client_crashed",   "old_data",           "clock_set_back",
-     "repeated_request", "late_request",     "unkillable_request", "wrong_server",
-     "delist_refused",   "delist_lost",      "delist_dropped",     "useless_node",
-     "unseen_rival",     "former_server",    "adopted_twice",      "new_lock_forgotten",
-     "counter_lost",     "new_lock",
-
-     "outage",           "slow_attempt",     "reader_elsewhere",   "second_busy_process",
-     "far_contender",    "broken_on_purpose"});
+inline constexpr auto excuse_names = std::to_array<std::string_view>({
+    "abandoned",
+    "client_crashed",
+    "old_data",
+    "evicted_reading",
+    "clock_set_back",
+    "repeated_request",
+    "late_request",
+    "unkillable_request",
+    "wrong_server",
+    "delist_refused",
+    "delist_lost",
+    "delist_dropped",
+    "useless_node",
+    "unseen_rival",
+    "former_server",
+    "adopted_twice",
+    "new_lock_forgotten",
+    "counter_lost",
+    "new_lock",
+    "outage",
+    "slow_attempt",
+    "reader_elsewhere",
+    "second_busy_process",
+    "far_contender",
+    "broken_on_purpose",
+});
 static_assert(excuse_names.size() == static_cast<std::size_t>(Excuse::broken_on_purpose) + 1);
 
 [[nodiscard]] constexpr std::string_view to_string(Excuse excuse) noexcept {

@@ -13,6 +13,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -248,6 +249,15 @@ class SimNode {
         }
         for (const std::string& key : keys) redis_.store().erase(key);
         redis_.history.evictions += 1 + std::ssize(keys);  // one was somebody else's
+        for (const std::string& key : keys) {
+            const std::string set = detail::fence_key(key, detail::readers_suffix);
+            for (const ModelStore::Member& reader : redis_.store().members_of(set))
+                stranded_readers_.emplace(set, reader.name, reader.score);
+        }
+    }
+    /// Returns true if an eviction took the resource's key, and left this entry in its set of readers.
+    [[nodiscard]] bool is_stranded(const std::string& set, const ModelStore::Member& reader) const {
+        return stranded_readers_.contains({set, reader.name, reader.score});
     }
 
     void save_snapshot() { snapshot_ = redis_.store(); }
@@ -333,6 +343,7 @@ class SimNode {
     std::optional<ModelStore> snapshot_;
     Disk disk_;
     std::multimap<std::string, Mishap, std::less<>> mishaps_;
+    std::set<std::tuple<std::string, std::string, std::int64_t>> stranded_readers_;  ///< set, token, score
     CounterRecords counters_;
     NodeTime time_;
     NativeDelete native_;

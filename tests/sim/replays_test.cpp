@@ -198,6 +198,11 @@ TEST(Replay, R81_a_client_is_new_until_a_quorum_has_voted) {
     EXPECT_FALSE(totals.failure) << story_of(totals);
 }
 
+// A node evicts a reading but not its set. The reader comes back alone, so its release skips the set.
+TEST(Replay, the_set_of_an_evicted_reading_stays_until_it_expires) {
+    replay({Family::readers, 3'757'800'559'265}, Excuse::evicted_reading);
+}
+
 // An attempt that has waited for a far arbiter must not make a near node seem to hang.
 TEST(Replay, R54_a_request_is_as_old_as_its_sending) {
     replay({Family::granting, 100'009}, "request_younger_than_round");

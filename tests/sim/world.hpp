@@ -257,7 +257,8 @@ class World {
                 if (ModelStore::is_counter(entry)) continue;
                 if (key.ends_with("readers")) {
                     for (const ModelStore::Member& reader : entry.members) {
-                        if (reader.score * 1000 > node.wall_us()) check_token(n, key, reader.name);
+                        const auto excuse = given(node.is_stranded(key, reader), Excuse::evicted_reading);
+                        if (reader.score * 1000 > node.wall_us()) check_token(n, key, reader.name, excuse);
                     }
                 } else if (ModelStore::is_queue(entry)) {
                     check_queue(n, entry);
@@ -269,9 +270,9 @@ class World {
         }
     }
 
-    void check_token(std::size_t n, const std::string& key, const std::string& token) {
+    void check_token(std::size_t n, const std::string& key, const std::string& token,
+                     std::optional<Excuse> excuse = {}) {
         if (network_.nodes()[n].is_write_test(token)) return;  // it is meant to expire
-        std::optional<Excuse> excuse;
         for (const Client& client : clients_) {
             if (client.holds(token)) return;
             if (!excuse) excuse = client.excuse_for(token);
