@@ -203,6 +203,12 @@ TEST(Replay, the_set_of_an_evicted_reading_stays_until_it_expires) {
     replay({Family::readers, 3'757'800'559'265}, Excuse::evicted_reading);
 }
 
+// A slow node refuses one witness. The renewal needs its yes, although it was not in the last quorum.
+TEST(Replay, R83_a_newcomer_counts_again_after_a_passing_error) {
+    const Totals totals = run_many({Family::keeping, 4'130'832'358'558}, 1);
+    EXPECT_FALSE(totals.failure) << story_of(totals);
+}
+
 // An attempt that has waited for a far arbiter must not make a near node seem to hang.
 TEST(Replay, R54_a_request_is_as_old_as_its_sending) {
     replay({Family::granting, 100'009}, "request_younger_than_round");
